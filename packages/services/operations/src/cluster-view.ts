@@ -2,6 +2,7 @@ import {
   BatchError,
   type BrokerDescription,
   type Client,
+  findAuthorizationError,
   type LogDir,
   type Reassignment,
   type TopicMetadata,
@@ -83,12 +84,15 @@ export function plannedMove(
 
 /** The log directories of the brokers that respond, or only of some. */
 export async function describeLogDirs(admin: Admin, brokers?: readonly number[]): Promise<readonly LogDir[]> {
-  try {
-    return await admin.logDirs.describe(brokers)
-  } catch (error) {
-    if (!(error instanceof BatchError)) throw error
-    return error.outcomes.flatMap((outcome) => (outcome instanceof Error ? [] : (outcome as readonly LogDir[])))
-  }
+  return admin.logDirs.describe(brokers).catch((error: unknown) => succeededItems<readonly LogDir[]>(error).flat())
+}
+
+/** The results of a call of which only some items failed. Throws other errors, and a missing ACL: it says nothing about the item. */
+export function succeededItems<T>(error: unknown): T[] {
+  if (!(error instanceof BatchError)) throw error
+  const denial = findAuthorizationError(error)
+  if (denial !== null) throw denial
+  return error.outcomes.filter((outcome) => !(outcome instanceof Error)) as T[]
 }
 
 /** Whether a broker puts no new replicas into any of its directories. */

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { BatchError, type Client, KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
-import { describeLogDirs, LONG_TIMEOUT, nameOf } from './cluster-view.ts'
+import { type Client, KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
+import { describeLogDirs, LONG_TIMEOUT, nameOf, succeededItems } from './cluster-view.ts'
 import { groupsOf } from './groups.ts'
 import { movesEnded } from './moving.ts'
 import type { PlannedMove } from './plan.ts'
@@ -87,9 +87,7 @@ export class Mover {
         partitions?.map(({ topic, partition }) => ({ topic, partition })),
         LONG_TIMEOUT,
       )
-      .catch((error: unknown) => {
-        if (!(error instanceof BatchError)) throw error
-      })
+      .catch(succeededItems)
   }
 
   private async begin(group: readonly PlannedMove[]): Promise<void> {

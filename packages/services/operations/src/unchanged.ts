@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { BatchError, type Client, type TopicMetadata } from '@millrace/client'
-import { LONG_TIMEOUT, METADATA_DELAY_MS, nameOf, plannedMove } from './cluster-view.ts'
+import type { Client, TopicMetadata } from '@millrace/client'
+import { LONG_TIMEOUT, METADATA_DELAY_MS, nameOf, plannedMove, succeededItems } from './cluster-view.ts'
 import type { PlannedMove } from './plan.ts'
 
 /**
@@ -10,11 +10,8 @@ import type { PlannedMove } from './plan.ts'
 export async function unchangedIn({ admin }: Client, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
   const names = [...new Set(moves.map(({ topic }) => topic))]
   const look = async (stalled: readonly PlannedMove[]): Promise<readonly PlannedMove[]> => {
-    const topics = await admin.describeTopics(names, LONG_TIMEOUT).catch((error: unknown) => {
-      if (!(error instanceof BatchError)) throw error
-      // Some were deleted.
-      return error.outcomes.flatMap((outcome) => (outcome instanceof Error ? [] : [outcome as TopicMetadata]))
-    })
+    // Some may have been deleted.
+    const topics = await admin.describeTopics(names, LONG_TIMEOUT).catch(succeededItems<TopicMetadata>)
     const present = new Map(
       topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(({ partition, replicas }) => [nameOf({ topic, partition }), replicas.join()]),

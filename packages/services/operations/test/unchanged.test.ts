@@ -1,4 +1,4 @@
-import type { Client } from '@millrace/client'
+import { AuthorizationError, BatchError, type Client } from '@millrace/client'
 import { test } from 'vitest'
 import { unchangedIn } from '../src/unchanged.ts'
 
@@ -21,4 +21,11 @@ test.concurrent('a plan replaces a reassignment that waits for a stopped broker'
 
 test.concurrent('a plan does not replace a reassignment that can complete', async ({ expect }) => {
   expect(await unchangedIn(clusterWith([1, 2, 3, 4]), [DRAIN])).toEqual([])
+})
+
+test.concurrent('a topic that the user may not describe is not taken for a deleted one', async ({ expect }) => {
+  const denial = { principal: 'User:ops', resourceType: 'topic', resourceNames: ['t'], operation: 'describe' } as const
+  const client = clusterWith([1, 2, 3, 4])
+  client.admin.describeTopics = () => Promise.reject(new BatchError('topics', [new AuthorizationError('t', denial)]))
+  await expect(unchangedIn(client, [DRAIN])).rejects.toThrow('millrace acl add --user ops --topic t --allow describe')
 })
