@@ -117,7 +117,7 @@ test.each([
   const reader = connect()
   reader.send(FetchApi, 12, fetchRequest([{ topic: 'open' }], { maxWaitMs: 120_000, sessionEpoch }))
   expect(reader.receive()).toEqual([])
-  for (const acl of [...broker.image.acls]) if (acl.operation === Operation.READ) broker.image.acls.remove(acl)
+  broker.image.acls.remove({ ...GROUP_RULE, resourceType: ResourceType.TOPIC, resourceName: 'open' })
   world.time.pass(60_000)
   expect(
     connect().ask(ProduceApi, 9, produceRequest('open', batch(['later']))).responses[0]?.partitionResponses[0]

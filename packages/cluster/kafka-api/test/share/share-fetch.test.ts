@@ -215,6 +215,19 @@ describe('ACLs', () => {
     expect(first.states).toEqual(['a', 'free'])
   })
 
+  test('a member that loses READ on the topic while its records are read gives them back undelivered', () => {
+    const { first, member, broker, world } = controlled()
+    const one = member('a')
+    Object.assign(first, { readMs: 100 }).append(1)
+    one.poll({ 0: [] })
+    world.time.pass(50)
+    broker.image.acls.add(rule('deny', ResourceType.TOPIC))
+    world.time.pass(100)
+    const denied = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, acquiredRecords: [] }
+    expect(partitionsOf(one.received()[0])).toMatchObject([denied])
+    expect(first.records[0]).toMatchObject({ holder: null, deliveries: 0 })
+  })
+
   test('a member that loses READ on the group during a fetch gets no records, and its next requests are denied', () => {
     const { first, member, broker, world } = controlled()
     const one = member('a')

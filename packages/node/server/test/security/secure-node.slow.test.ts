@@ -176,7 +176,7 @@ describe('a secure node', () => {
     expect(await schema('', 'GET')).toEqual([401, expect.stringContaining('Authenticate as')])
     expect(await schema('alice', 'POST', '/subjects/orders-value/versions')).toEqual([
       403,
-      expect.stringContaining("WRITE permission on the topic 'orders'"),
+      expect.stringContaining('millrace acl add --user alice --topic orders --allow write'),
     ])
     expect(await schema('admin', 'POST', '/subjects/orders-value/versions')).toEqual([200, expect.any(String)])
     expect([await schema('admin', 'GET'), await schema('alice', 'GET')]).toEqual([
