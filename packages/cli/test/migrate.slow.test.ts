@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { ZERO_UUID } from '@millrace/base'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, propertiesFile, run } from './command.ts'
 
 let folder: string
 let source: TestCluster
@@ -14,8 +14,8 @@ let from: string
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'millrace-migrate-'))
   source = await createTestCluster()
-  from = join(folder, 'kafka.properties')
-  writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  await source.addApplication({ user: 'mover', kind: 'migration-back', topics: ['*'] })
+  from = propertiesFile(await source.addApplication({ user: 'mover', kind: 'migration', topics: ['*'] }))
   target = await createTestCluster({ http: true, properties: { 'migration.source.config': from } })
 })
 afterAll(async () => {
@@ -24,7 +24,7 @@ afterAll(async () => {
 })
 
 function without(...args: string[]): Promise<Ended> {
-  return run(['migrate', ...args, '-b', target.bootstrap.join()])
+  return run(['migrate', ...args, ...connectTo(target)])
 }
 
 function migrate(...args: string[]): Promise<Ended> {

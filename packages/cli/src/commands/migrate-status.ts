@@ -1,6 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
+  checkAccess,
   groupProgress,
   type MigrationState,
   migrationState,
@@ -32,6 +33,10 @@ export async function status(options: StatusOptions): Promise<void> {
     problems.push(...ofNodes)
     const groups = source === null ? null : await groupProgress(source, target, topics)
     if (source !== null) problems.push(...(await unlistedGroups(source, 'at the source')))
+    if (source !== null && topics.some(({ isPromoted }) => !isPromoted))
+      problems.push(
+        ...(await checkAccess({ source, target })).flatMap((one) => (one.blocksPromotion ? one.message : [])),
+      )
     const found = { copies, groups, problems }
     if (problemsIn(found).length > 0) commandProcess().exitCode = 1
     if (options.json === true) printJson({ ...found, copies: copies.map(lineOf) })
@@ -43,7 +48,7 @@ export async function status(options: StatusOptions): Promise<void> {
 async function sourceOf({ from }: StatusOptions, problems: string[]): Promise<Client | null> {
   if (from === undefined) return null
   return openSource(from).catch((error: unknown) => {
-    if (!(error instanceof MillraceError && error.code === 'UNREACHABLE')) throw error
+    if (!(error instanceof MillraceError && ['UNREACHABLE', 'REQUEST_REFUSED'].includes(error.code))) throw error
     problems.push(error.message)
     return null
   })

@@ -29,6 +29,7 @@ interface StartOptions extends MigrateOptions {
 interface PromoteOptions extends MigrateOptions {
   readonly http?: string
   readonly dryRun?: boolean
+  readonly ignoreAclErrors?: boolean
   readonly sourceIsLost?: boolean
 }
 
@@ -101,7 +102,11 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
   await withBoth(options, async (source, target) => {
     const topics = await namedCopies(target, names)
     const isDryRun = options.dryRun === true
-    const done = await promote(source, target, { topics: topics.map(({ name }) => name), isDryRun })
+    const done = await promote(source, target, {
+      topics: topics.map(({ name }) => name),
+      isDryRun,
+      ignoresAclErrors: options.ignoreAclErrors === true,
+    })
     const { problems, promoted, groups, note: left } = done
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)

@@ -1,5 +1,5 @@
 import { MillraceError } from '@millrace/base'
-import { type Client, clientConfig, createClient } from '@millrace/client'
+import { type Client, connectionOptions, createClient, isAccessError } from '@millrace/client'
 import { isUnsupported, matchingTopics, type MovedTopic, movedTopics } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
@@ -27,14 +27,10 @@ export async function withBoth(
   await withClient(options, (target) => use(source, target))
 }
 
-/** The environment configures the target cluster, so only the file applies. Throws UNREACHABLE if the source does not respond. */
+/** The environment configures the target cluster, so only the file applies. Throws UNREACHABLE if the source does not respond, and REQUEST_REFUSED if it rejects the credentials. */
 export async function openSource(file: string): Promise<Client> {
-  const { bootstrap, ...config } = await clientConfig(file)
-  if (bootstrap === undefined)
-    throw new MillraceError('CONFIG_INVALID', `${file} has no bootstrap.servers.`, {
-      fix: 'Add host:port of a broker of the source.',
-    })
-  const source = createClient({ clientId: 'millrace-migrate', ...config, bootstrap })
+  const connection = await connectionOptions(file)
+  const source = createClient({ clientId: 'millrace-migrate', ...connection })
   try {
     await source.admin.describeCluster({ timeoutMs: FIRST_RESPONSE_MS })
     return source
@@ -42,7 +38,18 @@ export async function openSource(file: string): Promise<Client> {
     // It has responded. Each command has its own message for a source that is too old.
     if (isUnsupported(error)) return source
     await source.close({ timeoutMs: 0 })
-    const message = `The source at ${bootstrap.join()} does not respond: ${(error as Error).message}`
+    const addresses = [connection.bootstrap].flat().join()
+    // Such a source is alive, and must not be mistaken for a lost one.
+    if (isAccessError(error))
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The source at ${addresses} has rejected the client: ${(error as Error).message}`,
+        {
+          cause: error,
+          fix: `Check the credentials in ${file}.`,
+        },
+      )
+    const message = `The source at ${addresses} does not respond: ${(error as Error).message}`
     throw new MillraceError('UNREACHABLE', message, {
       cause: error,
       fix: `Correct ${file}. If the source is permanently lost: millrace migrate promote --source-is-lost`,

@@ -2,9 +2,11 @@ import type { Client } from '@millrace/client'
 import type { NodeCopies } from '@millrace/migration'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
-import { getJson, httpEndpoints, namedEndpoints } from '../http-endpoints.ts'
+import { getJson, httpEndpoints, HttpRejection, namedEndpoints } from '../http-endpoints.ts'
 
-/** What the nodes report about their copies. Null for a node whose HTTP endpoint does not respond. */
+const DENIALS: ReadonlySet<string> = new Set(['CLUSTER_AUTHORIZATION_FAILED', 'LOGIN_REQUIRED', 'CERTIFICATE_REQUIRED'])
+
+/** What the nodes report about their copies. Null for a node whose HTTP endpoint does not respond. A node that denies access has that as its problem. */
 export async function nodeViews(
   target: Client,
   connection: ConnectionSettings,
@@ -12,5 +14,11 @@ export async function nodeViews(
 ): Promise<readonly (NodeCopies | null)[]> {
   const access = await httpAccess(connection)
   const endpoints = http === undefined ? await httpEndpoints(target, access) : namedEndpoints(http, access)
-  return Promise.all(endpoints.map((endpoint) => getJson<NodeCopies>(endpoint, '/migration').catch(() => null)))
+  const denial = (node: number, error: unknown): NodeCopies | null =>
+    error instanceof HttpRejection && DENIALS.has(error.error)
+      ? { node, problem: `its copies cannot be read: ${error.message}`, copies: [] }
+      : null
+  return Promise.all(
+    endpoints.map((one) => getJson<NodeCopies>(one, '/migration').catch((error: unknown) => denial(one.node, error))),
+  )
 }

@@ -29,9 +29,12 @@ class Site {
   }
 
   async follow(source: Site): Promise<readonly string[]> {
-    const { problems, ...seen } = await copyAccess(source as unknown as Client, this as unknown as Client, this.seen)
+    const { problems, ...seen } = await copyAccess(
+      { source: source as unknown as Client, target: this as unknown as Client },
+      this.seen,
+    )
     this.seen = seen
-    return problems
+    return problems.map(({ message }) => message)
   }
 }
 
@@ -96,7 +99,8 @@ test('a quota that is refused here does not keep others from being changed or re
   source.set('nobody', 1)
   for (const rate of [5, 9, null]) {
     source.set('alice', rate)
-    for (let looks = 0; looks < 2; looks++) expect(await target.follow(source)).toEqual(['refused'])
+    for (let looks = 0; looks < 2; looks++)
+      expect(await target.follow(source)).toEqual(['quotas cannot be copied: refused'])
     expect(target.rates.get('alice') ?? null).toBe(rate)
   }
 })

@@ -148,6 +148,7 @@ export function copying(local: Copied, answer: (place: BatchPlace, calls: number
     limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
     backlogThrottle,
     warn: (warning) => void warnings.push(warning),
+    denied: (problem) => void warnings.push(problem),
   })
   onTestFinished(() => copy.end())
   void copy.run()

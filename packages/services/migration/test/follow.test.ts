@@ -1,5 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 import type { Client, ConfigEntry } from '@millrace/client'
+import { MemoryLogger } from '@millrace/runtime'
 import { AUTHORIZER_CLASSES } from '@millrace/settings'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
@@ -133,6 +134,17 @@ test('a copy does not follow another topic that has got the name of its source',
   expect(await stillAtSource(source.client, copies)).toEqual(new Map([['a', ['a', 'old.a']]]))
 })
 
+test('SECURITY_DISABLED from a cluster whose brokers have an authorizer is a problem, and no empty list of ACLs', async () => {
+  await using source = await createTestCluster({ acls: [] })
+  await using target = await createTestCluster({ acls: [] })
+  await using open = await createTestCluster({ secured: false })
+  expect((await copyAccess({ source: source.client, target: open.client })).problems).toEqual([])
+  target.client.admin.acls.list = () => open.client.admin.acls.list()
+  expect((await copyAccess({ source: source.client, target: target.client })).problems).toEqual([
+    { message: expect.stringContaining('broker 1 has an authorizer'), blocksPromotion: true },
+  ])
+})
+
 test('an ACL that is refused here keeps neither a revoked ACL alive nor quotas from being copied', async () => {
   const done: unknown[] = []
   const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: 1_000 } }
@@ -147,10 +159,11 @@ test('an ACL that is refused here keeps neither a revoked ACL alive nor quotas f
     }
     return { admin } as unknown as Client
   }
-  const before = await copyAccess(cluster(['revoked'], []), cluster(['revoked'], []))
-  const look = (seen: SeenAccess) => copyAccess(cluster(['refused'], [quota]), cluster(['revoked'], []), seen)
+  const before = await copyAccess({ source: cluster(['revoked'], []), target: cluster(['revoked'], []) })
+  const look = (seen: SeenAccess) =>
+    copyAccess({ source: cluster(['refused'], [quota]), target: cluster(['revoked'], []) }, seen)
   const { problems } = await look(await look(before))
-  expect(problems).toEqual(['unknown type of resource'])
+  expect(problems).toEqual([{ message: 'ACLs cannot be copied: unknown type of resource', blocksPromotion: true }])
   expect(done).toEqual([['revoked'], [quota]])
 })
 
@@ -158,12 +171,21 @@ test('a revoked ACL is removed also by a node that does not follow groups, becau
   const deleted: unknown[] = []
   const cluster = (rules: readonly string[]): Client => {
     const acls = { list: async () => [...rules], delete: async (all: unknown) => void deleted.push(all) }
-    return { admin: { acls, quotas: { list: async () => [] } } } as unknown as Client
+    return {
+      admin: { acls, quotas: { list: async () => [] }, describeCluster: async () => ({ clusterId: 'c' }) },
+    } as unknown as Client
   }
   const theirs = ['revoked']
   const time = new Time()
   const clusters = { source: cluster(theirs), target: cluster(['own', 'revoked']) }
-  const follower = new Follower({ ...clusters, clock: time.clock, copies: () => null })
+  const copies = () => new Map([['orders', { topic: 'orders', topicId: ZERO_UUID, clusterId: 'c' }]])
+  const follower = new Follower({
+    ...clusters,
+    clock: time.clock,
+    log: new MemoryLogger(),
+    copies,
+    followsGroups: () => false,
+  })
   await time.pass(10_000)
   theirs.pop()
   await time.pass(30_000)
@@ -177,9 +199,9 @@ test('a quota that was removed at the source is removed here, and others of the 
   const entity = { user: 'alice' }
   await source.client.admin.quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 2_000 } }])
   await target.client.admin.quotas.alter([{ entity, quotas: { request_percentage: 50 } }])
-  const seen = await copyAccess(source.client, target.client)
+  const seen = await copyAccess({ source: source.client, target: target.client })
   await source.client.admin.quotas.alter([{ entity, quotas: { producer_byte_rate: null } }])
-  await copyAccess(source.client, target.client, seen)
+  await copyAccess({ source: source.client, target: target.client }, seen)
   expect(await target.client.admin.quotas.list()).toEqual([
     { entity, quotas: { consumer_byte_rate: 2_000, request_percentage: 50 } },
   ])
@@ -194,8 +216,8 @@ test('what is revoked or changed at one of two sites that copy each other reache
   const entity = { user: 'alice' }
   let [atEast, atWest]: (SeenAccess | undefined)[] = []
   const look = async (): Promise<void> => {
-    atEast = await copyAccess(west.client, east.client, atEast)
-    atWest = await copyAccess(east.client, west.client, atWest)
+    atEast = await copyAccess({ source: west.client, target: east.client }, atEast)
+    atWest = await copyAccess({ source: east.client, target: west.client }, atWest)
   }
   await acls.create([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 1_000 } }])
@@ -221,7 +243,8 @@ test('a quota follows the source back to an earlier value', async () => {
   for (const rate of [1_000, 2_000, 1_000]) {
     const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: rate } }
     await source.client.admin.quotas.alter([quota])
-    for (let looks = 0; looks < 2; looks++) seen = await copyAccess(source.client, target.client, seen)
+    for (let looks = 0; looks < 2; looks++)
+      seen = await copyAccess({ source: source.client, target: target.client }, seen)
     expect(await target.client.admin.quotas.list()).toEqual([quota])
   }
 })

@@ -1,5 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 import { BatchError, type Client, type GroupListing } from '@millrace/client'
+import { MemoryLogger } from '@millrace/runtime'
 import { expect, onTestFinished, test } from 'vitest'
 import { copyOffsets, type CopiedGroups, Follower, groupProgress, movedTopics, promote } from '../src/index.ts'
 import { Time } from './copying.ts'
@@ -216,8 +217,15 @@ test('a node writes unchanged offsets again once an hour, so that they do not ex
   const { source, target } = sites
   await commit(source, 1)
   const time = new Time()
-  const copies = new Map([['orders', { topic: 'orders', topicId: ZERO_UUID }]])
-  const follower = new Follower({ source, target, clock: time.clock, copies: () => copies })
+  const copies = new Map([['orders', { topic: 'orders', topicId: ZERO_UUID, clusterId: null }]])
+  const follower = new Follower({
+    source,
+    target,
+    clock: time.clock,
+    log: new MemoryLogger(),
+    copies: () => copies,
+    followsGroups: () => true,
+  })
   onTestFinished(() => follower.stop())
   const copiesAfter = async (ms: number): Promise<number | undefined> => {
     await time.pass(ms)

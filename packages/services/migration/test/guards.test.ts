@@ -63,14 +63,14 @@ test('only who may alter the cluster begins and ends copies, but everybody may r
   const sasl = { mechanism: 'PLAIN', username: 'team', password: 'secret' } as const
   await using team = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
   const { admin } = team
-  await expect(admin.createTopic({ ...COPY, name: 'spy' })).rejects.toThrow(/authorization/i)
+  await expect(admin.createTopic({ ...COPY, name: 'spy' })).rejects.toThrow(/authoriz/i)
   for (const changes of [
     { 'mirror.promoted': 'true' },
     { 'mirror.source': null },
     { 'mirror.source': '' },
     { 'mirror.source': 'hSsoLmkSRlCYXSPjO1mLDw:salaries' },
   ])
-    await expect(admin.alterTopicConfigs('orders', changes)).rejects.toThrow(/authorization/i)
+    await expect(admin.alterTopicConfigs('orders', changes)).rejects.toThrow(/authoriz/i)
   // Tools that clone or edit a topic send all settings that they have read, also the defaults.
   const defaults = { 'mirror.source': '', 'mirror.promoted': 'false' }
   await admin.createTopic({ name: 'clone', configs: defaults })

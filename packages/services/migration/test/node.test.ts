@@ -1,21 +1,17 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { startMove } from '../src/index.ts'
+import { sourceFile } from './sites.ts'
 
 const PATIENT = { timeout: 30_000 }
 const LIMIT = 'migration.max.bytes.per.second'
 
 test('a node keeps to its speed limit, and tells what the source has deleted meanwhile', async () => {
   await using source = await createTestCluster()
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-copy-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const file = join(folder, 'source.properties')
-  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  const file = sourceFile(await source.addApplication({ kind: 'migration', topics: ['orders'] }))
   const properties = { 'migration.source.config': file, [LIMIT]: '1' }
-  await using target = await createTestCluster({ http: true, properties })
+  // Its endpoint is read without credentials.
+  await using target = await createTestCluster({ http: true, properties, secured: false })
   const page = async (path: string): Promise<unknown> => (await fetch(`${target.http[0]}${path}`)).json()
   await source.client.admin.createTopic({ name: 'orders' })
   await source.send('orders', [{ value: 'It takes hours to pay for this record. '.repeat(500) }])

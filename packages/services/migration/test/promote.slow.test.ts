@@ -146,7 +146,7 @@ test('a copy is not promoted while groups of the source have no coordinator', as
   await source.stop(3)
   // Whichever broker is asked must know it.
   for (const bootstrap of source.bootstrap.slice(0, 2)) {
-    await using client = createClient({ bootstrap: [bootstrap] })
+    await using client = createClient({ ...source.connection, bootstrap: [bootstrap] })
     await expect.poll(async () => (await client.admin.describeCluster()).brokers).toHaveLength(2)
   }
   expect((await promote(source.client, target.client, AT_ONCE)).problems).toEqual([

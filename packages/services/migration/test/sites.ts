@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Client } from '@millrace/client'
 import { encodeBatch, type NewRecord } from '@millrace/records'
-import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
+import type { MemoryLogger } from '@millrace/runtime'
+import { createTestCluster, type TestCluster, type TestClusterOptions, type TestLogin } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
 
 /** A cluster whose internal topics have two partitions instead of 50, which cost more than the rest of a test. */
@@ -12,13 +13,25 @@ export function smallCluster(options: TestClusterOptions = {}): Promise<TestClus
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
 }
 
-/** A cluster whose nodes can copy topics of another one. */
-export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
+/** A file for `migration.source.config`, which is removed after the test. */
+export function sourceFile({ clientProperties }: Pick<TestLogin, 'clientProperties'>): string {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-migration-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const file = join(folder, 'source.properties')
-  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  const lines = Object.entries(clientProperties).map(([key, value]) => `${key}=${value}\n`)
+  writeFileSync(file, lines.join(''))
+  return file
+}
+
+/** A cluster whose nodes can copy topics of another one, with the ACLs of a migration. */
+export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
+  const file = sourceFile(await source.addApplication({ kind: 'migration', topics: ['*'] }))
   return smallCluster({ nodes, properties: { 'migration.source.config': file } })
+}
+
+/** The problems that nodes have logged as errors. */
+export function errorsIn({ lines }: MemoryLogger): string {
+  return lines.flatMap(({ level, fields }) => (level === 'error' ? [String(fields['problem'])] : [])).join('\n')
 }
 
 /** A record as `key=value`, as `key=` for a deletion, or whole. */

@@ -1,8 +1,8 @@
 import type { Timer, World } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import type { CopyStatus, Follower, Mirror, NodeCopies } from '@millrace/migration'
-import { copyBytesPerSecond, layered, type MirrorSource, mirrorSource } from '@millrace/settings'
+import type { CopyOrigin, CopyStatus, Follower, Mirror, NodeCopies } from '@millrace/migration'
+import { copyBytesPerSecond, layered, mirrorSource } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { mirrorModule } from '../inside.ts'
@@ -83,11 +83,11 @@ export class NodeMigration {
   }
 
   /** What each copy copies, by its name here. */
-  private get copies(): ReadonlyMap<string, MirrorSource> {
-    const copies = new Map<string, MirrorSource>()
+  private get copies(): ReadonlyMap<string, CopyOrigin> {
+    const copies = new Map<string, CopyOrigin>()
     for (const [name, settings] of this.parts.broker.image.configured('topic')) {
       const source = settings.has('mirror.source') ? mirrorSource(settings) : null
-      if (source !== null) copies.set(name, source)
+      if (source !== null) copies.set(name, { ...source, clusterId: settings.get('mirror.source.cluster.id') || null })
     }
     return copies
   }
@@ -128,7 +128,14 @@ export class NodeMigration {
     const isThrottled = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
     const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
     const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, isThrottled })
-    const follower = new Follower({ clock, source, target, copies: () => (this.follows ? this.copies : null) })
+    const follower = new Follower({
+      clock,
+      log: world.log,
+      source,
+      target,
+      copies: () => this.copies,
+      followsGroups: () => this.follows,
+    })
     return { source, target, mirror, follower, clients }
   }
 
@@ -177,8 +184,7 @@ function troubleOf({
 export function sourceIn(file: string | undefined): (() => Promise<Client>) | null {
   if (file === undefined || file.trim() === '') return null
   return async () => {
-    const { clientConfig, createClient } = await import('@millrace/client')
-    const { bootstrap = [], ...config } = await clientConfig(file.trim())
-    return createClient({ clientId: 'millrace-migration', ...config, bootstrap })
+    const { connectionOptions, createClient } = await import('@millrace/client')
+    return createClient({ clientId: 'millrace-migration', ...(await connectionOptions(file.trim())) })
   }
 }

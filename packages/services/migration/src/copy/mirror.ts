@@ -20,6 +20,7 @@ export interface MirrorParts {
 }
 
 const POLL_MS = 500
+const DENIAL_LOG_MS = 60_000
 
 /** Copies the partitions that a node leads. */
 export class Mirror {
@@ -29,6 +30,8 @@ export class Mirror {
   private readonly limit: SpeedLimit
   private readonly backlogThrottle: BacklogThrottle
   private readonly copies = new Map<CopiedPartition, PartitionCopy>()
+  /** When a denial was last logged, by topic. */
+  private readonly denials = new Map<string, number>()
   private readonly looking: ClientTimer
 
   constructor(parts: MirrorParts) {
@@ -62,12 +65,22 @@ export class Mirror {
     for (const partition of led) if (!this.copies.has(partition)) this.begin(partition)
   }
 
+  /** Each partition retries by itself, so a topic is logged once a minute. */
+  private logDenial(topic: string, problem: string): void {
+    const nowMs = this.parts.clock.now()
+    for (const [name, loggedMs] of this.denials) if (nowMs - loggedMs >= DENIAL_LOG_MS) this.denials.delete(name)
+    if (this.denials.has(topic)) return
+    this.denials.set(topic, nowMs)
+    this.parts.log.error({ topic, problem }, `cannot copy topic ${topic} from the source cluster; retrying`)
+  }
+
   private begin(local: CopiedPartition): void {
     const { reader, offsets, limit, backlogThrottle } = this
     const { clock, log } = this.parts
     const { topic, partition } = local
     const warn = (warning: string): void => log.warn({ topic, partition }, `copy of ${topic}-${partition}: ${warning}`)
-    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, backlogThrottle, warn })
+    const denied = (problem: string): void => this.logDenial(topic, problem)
+    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, backlogThrottle, warn, denied })
     this.copies.set(local, copy)
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status

@@ -2,6 +2,7 @@ import { ErrorCode, jitteredBackoff } from '@millrace/base'
 import {
   type BatchReader,
   type ClientWorld,
+  isAccessError,
   KafkaError,
   type StoredBatches,
   type TopicPartition,
@@ -35,6 +36,8 @@ export interface CopyParts {
   readonly limit: SpeedLimit
   readonly backlogThrottle: BacklogThrottle
   readonly warn: (warning: string) => void
+  /** Called each time the source denies a request or rejects the credentials. The copy retries. */
+  readonly denied: (problem: string) => void
 }
 
 const PAUSE = { first: 100, max: 5_000 }
@@ -112,6 +115,7 @@ export class PartitionCopy {
       } catch (error) {
         const { message } = error as Error
         this.problem = message
+        if (isAccessError(error)) this.parts.denied(message)
         if (error instanceof CopyStopped) {
           this.isStopped = true
           return

@@ -1,5 +1,11 @@
-import { ErrorCode } from '@millrace/base'
-import { type Acl, type Client, type ClientQuotas, KafkaError } from '@millrace/client'
+import {
+  type Acl,
+  type Client,
+  type ClientQuotas,
+  findAuthorizationError,
+  isAuthorizationError,
+} from '@millrace/client'
+import { listAcls } from '../authorization.ts'
 
 /** What the last poll has found. A part is missing until it could be read once. */
 export interface SeenAccess {
@@ -31,7 +37,14 @@ interface SeenQuota extends Quota {
 
 export interface CopiedAccess extends SeenAccess {
   /** What either cluster has rejected. */
-  readonly problems: readonly string[]
+  readonly problems: readonly AccessProblem[]
+}
+
+/** Why ACLs or quotas were not copied. */
+export interface AccessProblem {
+  readonly message: string
+  /** Applications would be denied here, or a permission is missing. Quotas that a cluster does not support block nothing. */
+  readonly blocksPromotion: boolean
 }
 
 /**
@@ -40,42 +53,64 @@ export interface CopiedAccess extends SeenAccess {
  * The first poll copies everything. Later, an ACL or value is copied only after two consecutive polls have seen it: by then its site of origin has seen it
  * too, and does not mistake the copy for a change. Removals apply at once. A rejection does not block the rest. Returns `before` for the next poll.
  */
-export async function copyAccess(source: Client, target: Client, before: SeenAccess = {}): Promise<CopiedAccess> {
-  const problems: string[] = []
-  const failed = (error: Error): undefined => void problems.push(error.message)
-  const succeeds: Poll['succeeds'] = (call) =>
-    call.then(
-      () => true,
-      (error: Error) => failed(error) ?? false,
-    )
-  const poll = { source, target, succeeds }
-  const acls = (await followAcls(poll, before.acls).catch(failed)) ?? before.acls
-  const quotas = (await followQuotas(poll, before.quotas).catch(failed)) ?? before.quotas
+export async function copyAccess(clusters: AccessClusters, before: SeenAccess = {}): Promise<CopiedAccess> {
+  const { source, target, confirmSource } = clusters
+  const problems: AccessProblem[] = []
+  const failed = (what: Kind) => (error: Error) => void problems.push(accessProblem(what, error))
+  const pollOf = (what: Kind): Poll => ({
+    target,
+    succeeds: (call) => call.then(() => true, failed(what)).then((isDone) => isDone === true),
+  })
+  const theirAcls = await listAcls(source).catch(failed('ACLs'))
+  const theirQuotas = await source.admin.quotas.list().catch(failed('quotas'))
+  await confirmSource?.()
+  let { acls, quotas } = before
+  if (theirAcls !== undefined) acls = (await followAcls(pollOf('ACLs'), theirAcls, acls).catch(failed('ACLs'))) ?? acls
+  if (theirQuotas !== undefined)
+    quotas = (await followQuotas(pollOf('quotas'), theirQuotas, quotas).catch(failed('quotas'))) ?? quotas
   return { acls, quotas, problems }
 }
 
-/** The same for a promotion, which proceeds without ACLs and quotas. Returns why these could not be copied, or null. */
-export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
-  const { problems } = await copyAccess(source, target)
-  return problems.length === 0 ? null : `ACLs and quotas were not copied: ${problems.join('; ')}`
+/** What would keep ACLs and quotas from being copied, as far as reading them shows it. Changes nothing. */
+export async function checkAccess({ source, target }: AccessClusters): Promise<readonly AccessProblem[]> {
+  const problems: AccessProblem[] = []
+  const failed = (what: Kind) => (error: Error) => void problems.push(accessProblem(what, error))
+  for (const client of [source, target]) {
+    await listAcls(client).catch(failed('ACLs'))
+    await client.admin.quotas.list().catch(failed('quotas'))
+  }
+  return problems
 }
 
-async function aclsOf({ admin }: Client): Promise<readonly Acl[] | null> {
-  return admin.acls.list().catch((error: unknown) => {
-    if (error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED) return null
-    throw error
-  })
+type Kind = 'ACLs' | 'quotas'
+
+function accessProblem(what: Kind, error: Error): AccessProblem {
+  const { message } = findAuthorizationError(error) ?? error
+  return {
+    message: `${what} cannot be copied: ${message}`,
+    blocksPromotion: what === 'ACLs' || isAuthorizationError(error),
+  }
+}
+
+interface AccessClusters {
+  readonly source: Client
+  readonly target: Client
+  /** Called after the source was read and before anything is changed here. Rejects if another cluster may have responded. */
+  readonly confirmSource?: () => Promise<void>
 }
 
 interface Poll {
-  readonly source: Client
   readonly target: Client
   /** Reports a failure. */
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
-async function followAcls({ source, target, succeeds }: Poll, before: SeenAcls | undefined): Promise<SeenAcls> {
-  const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
+async function followAcls(
+  { target, succeeds }: Poll,
+  wanted: readonly Acl[] | null,
+  before: SeenAcls | undefined,
+): Promise<SeenAcls> {
+  const own = wanted === null ? null : await listAcls(target)
   // A cluster without access control has no ACLs to follow, or cannot have any.
   if (wanted === null || own === null) return { theirs: [], held: [] }
   const { theirs, held } = before ?? { theirs: wanted, held: [] }
@@ -91,8 +126,12 @@ async function followAcls({ source, target, succeeds }: Poll, before: SeenAcls |
   }
 }
 
-async function followQuotas({ source, target, succeeds }: Poll, before: SeenQuotas | undefined): Promise<SeenQuotas> {
-  const [wanted, own] = [await source.admin.quotas.list(), await target.admin.quotas.list()]
+async function followQuotas(
+  { target, succeeds }: Poll,
+  wanted: readonly ClientQuotas[],
+  before: SeenQuotas | undefined,
+): Promise<SeenQuotas> {
+  const own = await target.admin.quotas.list()
   const seen = new Map<string, SeenQuota>()
   const due: (readonly [string, Quota])[] = []
   for (const [key, now] of sideBySide(wanted, own)) {

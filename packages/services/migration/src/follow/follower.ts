@@ -1,17 +1,27 @@
-import { ZERO_UUID } from '@millrace/base'
+import { type Logger, ZERO_UUID } from '@millrace/base'
 import type { Client, ClientTimer, ClientWorld } from '@millrace/client'
 import type { MirrorSource } from '@millrace/settings'
 import type { Clusters } from '../clusters.ts'
+import { clusterIdOf } from '../move/identity.ts'
 import { copyAccess, type SeenAccess } from './access.ts'
 import { copyOffsets } from './groups.ts'
 import { copySettings } from './settings.ts'
 
+/** What a copy copies. */
+export interface CopyOrigin extends MirrorSource {
+  /** Null if the version that created the copy did not store it. */
+  readonly clusterId: string | null
+}
+
 export interface FollowerParts {
+  readonly log: Logger
   readonly clock: ClientWorld
   readonly source: Client
   readonly target: Client
-  /** What each copy copies, by its name here; null while another node of the cluster follows groups and settings. */
-  readonly copies: () => ReadonlyMap<string, MirrorSource> | null
+  /** The copies that are not promoted, by their names here. */
+  readonly copies: () => ReadonlyMap<string, CopyOrigin>
+  /** False while another node of the cluster follows groups and settings. */
+  readonly followsGroups: () => boolean
 }
 
 const GROUPS_MS = 5_000
@@ -27,7 +37,8 @@ export class Follower {
   private isOver = false
   private looks = 0
   private renewedMs = Number.NEGATIVE_INFINITY
-  private seen: SeenAccess | undefined = undefined
+  /** The last poll of ACLs and quotas, and the cluster that it has read. */
+  private seen: { readonly clusterId: string; readonly access: SeenAccess } | null = null
   private readonly problems = new Map<string, string>()
 
   constructor(parts: FollowerParts) {
@@ -37,8 +48,7 @@ export class Follower {
 
   /** What has failed at the last poll; null if nothing has. */
   get problem(): string | null {
-    const [first = null] = this.problems.values()
-    return first
+    return this.problems.size === 0 ? null : [...this.problems.values()].join('; ')
   }
 
   stop(): void {
@@ -53,7 +63,7 @@ export class Follower {
   private async look(): Promise<void> {
     const { clock } = this.parts
     const began = clock.now()
-    const copies = this.parts.copies()
+    const copies = this.parts.followsGroups() ? this.parts.copies() : null
     const isThorough = this.looks++ % SETTINGS_EVERY === 0
     if (copies === null) for (const what of ['groups', 'settings']) this.problems.delete(what)
     else await this.followGroups(copies)
@@ -64,7 +74,7 @@ export class Follower {
     if (!this.isOver) this.timer = this.later(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
-  private followGroups(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
+  private followGroups(copies: ReadonlyMap<string, CopyOrigin>): Promise<void> {
     return this.attempt('groups', async () => {
       const nowMs = this.parts.clock.now()
       const isRenewal = nowMs - this.renewedMs >= RENEWAL_MS
@@ -77,23 +87,46 @@ export class Follower {
   /** Every node does this. Only one that has seen an ACL at the source can tell that it was revoked, and any single node may be restarted just then. */
   private followAccess(): Promise<void> {
     return this.attempt('ACLs and quotas', async () => {
-      const { problems, ...seen } = await copyAccess(this.parts.source, this.parts.target, this.seen)
-      this.seen = seen
-      return problems.map((problem) => `ACLs and quotas: ${problem}`)
+      const { source, target } = this.parts
+      const clusterId = await clusterIdOf(source)
+      const confirmSource = async (): Promise<void> => {
+        if (!(await this.hasCopiesFrom(clusterId)))
+          throw new Error(`migration.source.config now reaches cluster ${clusterId}, from which no topic is copied`)
+        if ((await clusterIdOf(source)) !== clusterId) throw new Error('the source was replaced while it was read')
+      }
+      // What another cluster had was not revoked by this one.
+      const before = this.seen?.clusterId === clusterId ? this.seen.access : undefined
+      const { problems, ...access } = await copyAccess({ source, target, confirmSource }, before)
+      this.seen = { clusterId, access }
+      return problems.length === 0 ? [] : [problems.map(({ message }) => message).join('; ')]
     })
   }
 
-  private async clusters(copies: ReadonlyMap<string, MirrorSource>): Promise<Clusters> {
-    const { source, target } = this.parts
-    return { source, target, topics: await stillAtSource(source, copies) }
+  /** A copy that stores no cluster ID identifies its source by the ID of its topic. */
+  private async hasCopiesFrom(clusterId: string): Promise<boolean> {
+    const copies = copiesFrom(clusterId, this.parts.copies())
+    if ([...copies.values()].some((copy) => copy.clusterId !== null)) return true
+    return copies.size > 0 && (await stillAtSource(this.parts.source, copies)).size > 0
   }
 
-  /** What fails does not hold up the rest. */
+  private async clusters(copies: ReadonlyMap<string, CopyOrigin>): Promise<Clusters> {
+    const { source, target } = this.parts
+    return { source, target, topics: await stillAtSource(source, copiesFrom(await clusterIdOf(source), copies)) }
+  }
+
+  /** What fails does not hold up the rest. A problem is logged when it appears or changes. */
   private async attempt(what: string, run: () => Promise<readonly string[]>): Promise<void> {
     const [problem] = await run().catch((error: Error) => [`${what} cannot be copied: ${error.message}`])
-    if (problem === undefined) this.problems.delete(what)
-    else this.problems.set(what, problem)
+    if (problem === undefined) return void this.problems.delete(what)
+    if (problem !== this.problems.get(what) && !this.isOver)
+      this.parts.log.error({ problem }, `cannot copy ${what} from the source cluster; retrying`)
+    this.problems.set(what, problem)
   }
+}
+
+/** Leaves out the copies that store the ID of another cluster. */
+function copiesFrom(clusterId: string, copies: ReadonlyMap<string, CopyOrigin>): ReadonlyMap<string, CopyOrigin> {
+  return new Map([...copies].filter(([, copy]) => (copy.clusterId ?? clusterId) === clusterId))
 }
 
 /** The copies by the names of their sources. Another topic that has got such a name is left out: its offsets and its retention are not those of the copy. */

@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
-import type { Client, NewOffset } from '@millrace/client'
+import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, OffsetsHere, shareGroupsOf, unlistedGroups } from '../follow/groups.ts'
 import { endsOf, type MovedPartition, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
@@ -59,6 +59,11 @@ export async function moveBack(
   await back.findProducers(promoted)
   await back.returnGroups(topics)
   return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
+}
+
+/** The offsets are read in order to change them, which needs READ on the group. */
+function needingRead(error: unknown): never {
+  throw error instanceof AuthorizationError ? error.needing('read') : error
 }
 
 interface WayBackParts extends Required<Pick<BackOptions, 'onRecords'>> {
@@ -182,7 +187,9 @@ class WayBack implements GoneBack {
     names: ReadonlyMap<string, string>,
   ): Promise<void> {
     const { groups } = this.parts.source.admin
-    const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
+    const there = new Map(
+      (await groups.offsets(group).catch(needingRead)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
+    )
     // An offset that only follows the source is older than what that has now, also if it is higher. But there it may have expired.
     const own = all.filter((one) => !here.follows(one) || !there.has(`${names.get(one.topic)}/${one.partition}`))
     const left: string[] = []

@@ -1,4 +1,5 @@
 import type { Client } from '@millrace/client'
+import { deniedTopics } from '../authorization.ts'
 import { type TopicWithSettings, withSettings } from './moved-topics.ts'
 
 /** What some names and patterns match. */
@@ -12,6 +13,8 @@ export interface Chosen<T> {
 export interface ChosenTopics extends Chosen<TopicWithSettings> {
   /** Topics that the patterns match, but that are copied only on request. */
   readonly leftOut: readonly string[]
+  /** The missing ACL for each of the `unknown` names that the user may not describe. */
+  readonly denied: ReadonlyMap<string, string>
 }
 
 /** State of the brokers, which not every version marks as internal. It means nothing to another cluster. */
@@ -30,7 +33,11 @@ export async function chooseTopics(source: Client, patterns: readonly string[]):
   const { chosen = [], left = [] } = Object.groupBy(matching, ({ name }) =>
     !RESERVED.test(name) || explicit.some((rule) => rule.test(name)) ? 'chosen' : 'left',
   )
-  return { topics: await withSettings(source, chosen), unknown, leftOut: left.map(({ name }) => name) }
+  const denied = await deniedTopics(
+    source,
+    unknown.filter((name) => !name.includes('*')),
+  )
+  return { topics: await withSettings(source, chosen), unknown, denied, leftOut: left.map(({ name }) => name) }
 }
 
 /** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */

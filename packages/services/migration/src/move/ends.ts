@@ -1,5 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 import type { Client, TopicMetadata, TopicPartition } from '@millrace/client'
+import { deniedTopics } from '../authorization.ts'
 import { clusterIdOf, otherCluster } from './identity.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
@@ -25,7 +26,7 @@ export interface Ends {
 
 /** The ends of all partitions that the topics have here or at the source, which may have got more since. */
 export async function endsOf(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
-  const originOf = await origins(source)
+  const originOf = await origins(source, topics)
   const orphans = new Map<MovedTopic, string>()
   const places = topics.flatMap((topic) => {
     const found = originOf(topic)
@@ -52,10 +53,16 @@ export async function endsOf(source: Client, target: Client, topics: readonly Mo
 }
 
 /** Finds for a copy its topic at the source, or the reason why the source does not have it. */
-export async function origins(source: Client): Promise<(topic: MovedTopic) => TopicMetadata | string> {
+export async function origins(
+  source: Client,
+  topics: readonly MovedTopic[],
+): Promise<(topic: MovedTopic) => TopicMetadata | string> {
   const clusterId = await clusterIdOf(source)
   const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
-  return (topic) => otherCluster(topic, clusterId) ?? identified(topic, theirs.get(topic.source))
+  const unlisted = topics.filter((topic) => !theirs.has(topic.source) && otherCluster(topic, clusterId) === null)
+  const denied = await deniedTopics(source, [...new Set(unlisted.map((topic) => topic.source))])
+  return (topic) =>
+    otherCluster(topic, clusterId) ?? denied.get(topic.source) ?? identified(topic, theirs.get(topic.source))
 }
 
 /** A name alone does not say that a topic is the one that was copied. Kafka gives topics no ids while its inter.broker.protocol.version is below 2.8. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { COPIED_IDS } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import type { Clusters } from '../clusters.ts'
-import { tryCopyAccess } from '../follow/access.ts'
+import { type Clusters, outcomes } from '../clusters.ts'
+import { type AccessProblem, checkAccess, copyAccess } from '../follow/access.ts'
 import { copyLastOffsets, copyOffsets, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
 import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
@@ -16,6 +16,8 @@ export interface PromoteOptions {
   readonly topics: readonly string[]
   /** Only reports what blocks the promotion. */
   readonly isDryRun?: boolean
+  /** Promotes even if ACLs or quotas cannot be copied. The result's `note` then says why. */
+  readonly ignoresAclErrors?: boolean
   /** For how long the source must stay unchanged, so that a producer that still writes there is noticed. Default 3 s. */
   readonly quietMs?: number
   /** Replaces the default timer. */
@@ -28,13 +30,14 @@ export interface Promotion {
   readonly promoted: readonly string[]
   /** Groups that resume here at the offsets of the source. */
   readonly groups: readonly string[]
-  /** What has failed without preventing the promotion, such as the copy of ACLs; null if nothing has. */
+  /** What has failed without preventing the promotion, such as the copy of quotas; null if nothing has. */
   readonly note: string | null
   /** The topics are promoted, but the command must be rerun: `note` says why. */
   readonly isUnfinished?: true
 }
 
 const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null }
+const OVERRIDE = 'If you manage ACLs and quotas on this cluster yourself, promote with --ignore-acl-errors.'
 /** Topics in one request. */
 const AT_ONCE = 2_000
 
@@ -55,7 +58,7 @@ export async function promote(source: Client, target: Client, options: PromoteOp
 }
 
 async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
-  const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false } = options
+  const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false, ignoresAclErrors = false } = options
   const { source, target, topics } = move
   const first = await endsOf(source, target, topics)
   // Settings and offsets of a wrong source must not get here.
@@ -64,15 +67,19 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
   // Producers wait, so new partitions of the source are not left to the next poll of the brokers.
-  const [refused] = await Promise.all([isDryRun ? tryGroups(move) : copyRest(clusters), wait(quietMs)])
+  const [refused] = await Promise.all([isDryRun ? tryRest(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...refused,
     ...(await obstacles(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
-  if (problems.length > 0 || isDryRun) return { ...NOTHING, problems }
+  if (problems.length > 0 || isDryRun) {
+    const { blocking, note } = sorted(await checkAccess(clusters), ignoresAclErrors)
+    return { ...NOTHING, problems: [...problems, ...blocking], note }
+  }
   // After the checks, which a wrong source fails unless its topics are empty: its ACLs would stay here for ever.
-  const note = await tryCopyAccess(source, target)
+  const { blocking, note } = sorted((await copyAccess(clusters)).problems, ignoresAclErrors)
+  if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
   const last = await endsOf(source, target, topics)
@@ -80,6 +87,17 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   if (late.length > 0) return { ...NOTHING, problems: late }
   await end(target, topics, last.ends)
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
+}
+
+/** Nothing copies ACLs and quotas after the last promotion. */
+function sorted(
+  problems: readonly AccessProblem[],
+  ignoresAclErrors: boolean,
+): { readonly blocking: readonly string[]; readonly note: string | null } {
+  const blocks = ({ blocksPromotion }: AccessProblem): boolean => blocksPromotion && !ignoresAclErrors
+  const others = problems.filter((one) => !blocks(one)).map(({ message }) => message)
+  const blocking = problems.filter(blocks).map(({ message }) => message)
+  return { blocking, note: blocking.length > 0 ? OVERRIDE : others.length > 0 ? others.join('; ') : null }
 }
 
 /** Settings and partitions; returns what was rejected. A topic whose settings are rejected might delete what the source has kept. */
@@ -90,9 +108,15 @@ async function copyRest(clusters: Clusters): Promise<readonly string[]> {
   return problems
 }
 
-async function tryGroups({ source, target, topics }: Move): Promise<readonly string[]> {
+/** What a dry run can find out instead, by only reading. */
+async function tryRest({ source, target, topics }: Move): Promise<readonly string[]> {
   const groups = await groupProgress(source, target, topics)
-  return groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`))
+  const resources = topics.map((topic) => ({ type: 'topic' as const, name: topic.source }))
+  const settings = await outcomes(source.admin.configs.describe(resources, { documentation: false }))
+  return [
+    ...settings.flatMap((one, at) => (one instanceof Error ? `topic ${topics[at]?.name}: ${one.message}` : [])),
+    ...groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`)),
+  ]
 }
 
 /** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */

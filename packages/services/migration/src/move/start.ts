@@ -43,7 +43,7 @@ export async function startMove(
   const clusterId = await clusterIdOf(source)
   const wrong = otherSource(await brokerSettings(target), clusterId)
   if (wrong !== null) throw new MillraceError('CONFIG_INVALID', wrong, { fix: SAME_CLUSTER })
-  const { topics: chosen, unknown, leftOut } = await chooseTopics(source, topics)
+  const { topics: chosen, unknown, denied, leftOut } = await chooseTopics(source, topics)
   const names = new Set((await target.admin.listTopics()).map(({ name }) => name))
   const missing = chosen.filter(({ name }) => !names.has(prefix + name))
   if (missing.length > 0) await raiseProducerIds(source, target)
@@ -52,7 +52,7 @@ export async function startMove(
   // Only now: a second command may have created a copy meanwhile, or this one with a request whose response was lost.
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
   const known: string[] = []
-  const refused = unknown.map((topic) => ({ topic, problem: UNKNOWN }))
+  const refused = unknown.map((topic) => ({ topic, problem: denied.get(topic) ?? UNKNOWN }))
   for (const one of chosen) {
     const topic = prefix + one.name
     if (created.has(topic)) continue

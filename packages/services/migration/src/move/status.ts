@@ -76,7 +76,7 @@ export async function groupProgress(
   const groups = await groupsWithStates(source)
   const ids = groups.map(({ groupId }) => groupId)
   const [theirs, own] = await Promise.all([outcomes(source.admin.groups.markedOffsets(ids)), offsetsHere(target, ids)])
-  const originOf = await origins(source)
+  const originOf = await origins(source, topics)
   const fromThere = topics.filter((topic) => typeof originOf(topic) !== 'string')
   const copies = Map.groupBy(fromThere, (topic) => topic.source)
   return groups.flatMap((listing, at): readonly GroupProgress[] => {

@@ -7,6 +7,7 @@ import {
   type GroupListing,
   KafkaError,
 } from '@millrace/client'
+import { listAcls } from '../authorization.ts'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
@@ -39,7 +40,8 @@ const NEEDS = {
 } satisfies Record<string, Need>
 
 /** Sends the requests themselves, because managed services lack or reject some whatever their version. */
-export async function lookAt({ admin }: Client): Promise<SourceView> {
+export async function lookAt(source: Client): Promise<SourceView> {
+  const { admin } = source
   const notes: PlanNote[] = []
   const ask = <T>(need: Need, call: Promise<T>): Promise<T | null> =>
     call.catch((error: Error) => {
@@ -50,7 +52,10 @@ export async function lookAt({ admin }: Client): Promise<SourceView> {
   return {
     hosts: brokers.map(({ host }) => host),
     settings: await ask(NEEDS.settings, admin.brokerConfigs(brokers[0]?.id ?? 0)),
-    acls: await ask(NEEDS.acls, admin.acls.list().catch(withoutAuthorizer)),
+    acls: await ask(
+      NEEDS.acls,
+      listAcls(source).then((acls) => acls ?? ('no authorizer' as const)),
+    ),
     quotas: await ask(NEEDS.quotas, admin.quotas.list()),
     groups: await ask(NEEDS.groups, admin.groups.list()),
     scramUsers: (await ask(NEEDS.users, admin.scram.list()))?.length ?? null,
@@ -78,17 +83,13 @@ export async function closedGroups({ admin }: Client, { groups }: SourceView): P
   )
 }
 
-function withoutAuthorizer(error: unknown): 'no authorizer' {
-  if (error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED) return 'no authorizer'
-  throw error
-}
-
 function withoutResponse([api, since, note, consequence]: Need, error: Error): PlanNote {
   if (isUnsupported(error))
     return note(`The source lacks the API ${api}, which Apache Kafka has since ${since}, so ${consequence}.`)
   const isDenied = error instanceof KafkaError && error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+  const stopsPromotion = api === NEEDS.acls[0] || (isDenied && api === NEEDS.quotas[0])
   return note(
-    `The source did not respond to ${api}, so ${consequence}: ${error.message}`,
+    `The source did not respond to ${api}, so ${consequence}${stopsPromotion ? ' and promote would fail' : ''}: ${error.message}`,
     isDenied ? 'Give its user Describe and DescribeConfigs on the cluster.' : null,
   )
 }

@@ -17,10 +17,14 @@ const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.rem
 
 type Format = 'current' | 'old' | 'unknown'
 
-export function aboutChoice({ topics, unknown, leftOut }: ChosenTopics): readonly PlanNote[] {
+export function aboutChoice({ topics, unknown, denied, leftOut }: ChosenTopics): readonly PlanNote[] {
   const fix = 'Correct the names, or the file of --from.'
   return [
-    ...about(unknown, (list) => blocks(`The source has no topic ${list}.`, fix)),
+    ...[...denied.values()].map((message) => blocks(`The source denies access: ${message}`)),
+    ...about(
+      unknown.filter((name) => !denied.has(name)),
+      (list) => blocks(`The source has no topic ${list}.`, fix),
+    ),
     ...(topics.length + unknown.length === 0 ? [blocks('The source has no topics.', fix)] : []),
     ...about(leftOut, (list) =>
       attend(
