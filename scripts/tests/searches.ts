@@ -41,22 +41,44 @@ const TEST_FILES = globSync(['packages/{cli,*/*}/{test,e2e}/**/*.test.ts', 'test
 const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.ts'))
 const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
 
+/** The suites that also run on clusters with TLS, SASL and ACLs, by their part. Those of the client are in the package of the test cluster. */
+const SECURED_FILES = TEST_FILES.filter(
+  (path) => !PLANTED_FILES.includes(path) && (HAS_SERVERS || !/[/\\]e2e[/\\]/.test(path)),
+).flatMap((path) => {
+  const folders = path.replaceAll('\\', '/')
+  if (folders.startsWith('packages/node/testing/test/client/')) return [{ path, part: 'client' }]
+  return /^packages\/(cli|sdk|connect|services)\//.test(folders) ? [{ path, part: partOf(path) }] : []
+})
+
 /** Returns the searches of one round for these parts, or for all if there is none. */
 export function searchesFor(parts: readonly string[], seed: number): readonly Search[] {
   const isChosen = (...names: readonly string[]): boolean =>
     parts.length === 0 || names.some((name) => parts.includes(name))
   const random = RANDOM_FILES.filter((path) => isChosen(partOf(path)))
   const planted = PLANTED_FILES.filter((path) => isChosen(partOf(path), 'planted'))
+  const secured = SECURED_FILES.filter(({ part }) => isChosen(part, 'secured'))
+  // In another order each time, so that short hunts do not all run the same files.
+  const shuffled = [...VITEST, '--sequence.shuffle.files', `--sequence.seed=${seed}`]
+  const securedTests: Search = {
+    name: `tests with MILLRACE_TEST_SECURED=1 MILLRACE_SEED=${seed}`,
+    parts: ['secured', ...secured.map(({ part }) => part)],
+    args: () => [...shuffled, ...secured.map(({ path }) => path)],
+    env: { MILLRACE_TEST_SECURED: '1', MILLRACE_SEED: String(seed) },
+  }
   const tests: Search = {
     name: `random tests with MILLRACE_DEPTH=${DEPTH} MILLRACE_SEED=${seed}`,
     parts: random.map(partOf),
-    // In another order each time, so that short hunts do not all run the same files.
-    args: () => [...VITEST, '--sequence.shuffle.files', `--sequence.seed=${seed}`, ...random],
+    args: () => [...shuffled, ...random],
     env: { MILLRACE_DEPTH: DEPTH, MILLRACE_SEED: String(seed) },
   }
-  return [...simulations(seed), ...realServers(seed), tests, ...plantedBugs(planted)].filter((one) =>
-    isChosen(...one.parts),
-  )
+  return [
+    ...simulations(seed),
+    ...realServers(seed),
+    ...shop(seed),
+    tests,
+    securedTests,
+    ...plantedBugs(planted),
+  ].filter((one) => isChosen(...one.parts))
 }
 
 function simulations(seed: number): readonly Search[] {
@@ -143,6 +165,29 @@ function realServers(seed: number): readonly Search[] {
         ? undefined
         : 'Apache Kafka is not installed. Run `npm run setup -- kafka`.',
     },
+  ]
+}
+
+function shop(seed: number): readonly Search[] {
+  const program = 'test-e2e/src/features/shop/main.ts'
+  const common = { parts: ['shop'], unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS }
+  return [
+    { ...common, name: 'all events of the shop', args: () => [program, '--all', '--bail'] },
+    {
+      ...common,
+      name: `random pairs of events of the shop, seed ${seed}`,
+      seconds: 600,
+      args: (seconds) => [
+        program,
+        '--pairs',
+        '1000',
+        '--seed',
+        String(seed),
+        '--minutes',
+        String(Math.ceil(seconds / 60)),
+      ],
+    },
+    { ...common, name: 'each ACL of the shop removed', args: () => ['test-e2e/src/features/shop-acls/main.ts'] },
   ]
 }
 

@@ -155,13 +155,17 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     description: 'a standalone schema registry',
     required: [],
     grants: [
-      ['cluster', CLUSTER, ['describe', 'describe-configs'], 'The ACLs of its users'],
+      ['cluster', CLUSTER, ['describe', 'describe-configs'], 'The ACLs and super users, with `--login`'],
       ['topic', '_schemas', ['create', 'read', 'write', 'describe-configs'], 'Schemas'],
       ['transactional-id', 'schema-registry-schema-registry', ['write'], 'Transactions'],
     ],
   },
   console: { description: 'a standalone console', required: [], grants: DESCRIBE_ALL },
-  monitor: { description: '`millrace doctor`, `group lag` and `/metrics`', required: [], grants: DESCRIBE_ALL },
+  monitor: {
+    description: '`millrace doctor`, `group describe`, `group lag` and `/metrics`',
+    required: [],
+    grants: DESCRIBE_ALL,
+  },
   migration: {
     description: 'a migration, on its source cluster',
     required: ['topics'],
