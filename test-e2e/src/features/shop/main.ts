@@ -13,11 +13,12 @@ const USAGE = `npm run e2e -- shop [options]
   --pairs N     then run N random pairs of events at once
   --seed N      selects the pairs (default 1)
   --minutes N   begin no further pair after this time
+  --bail        stop at the first event that fails
   --json        print the outcomes as JSON
 
 Events: ${EVENTS.map(({ name }) => name).join(', ')}`
 
-const run = program(USAGE, { event: [], all: false, pairs: '0', seed: '1', minutes: null, json: false })
+const run = program(USAGE, { event: [], all: false, pairs: '0', seed: '1', minutes: null, bail: false, json: false })
 
 function* plan(): Generator<readonly ShopEvent[]> {
   const [named, pairs, seed] = [run.values.event.map(eventsNamed), run.whole('pairs', 0), run.whole('seed', 0)]
@@ -53,6 +54,7 @@ async function main(): Promise<boolean> {
       const outcome = await runner.run(events)
       outcomes.push(outcome)
       report(outcome)
+      if (run.values.bail && outcome.problems.length > 0) break
     }
   } finally {
     await runner.close()

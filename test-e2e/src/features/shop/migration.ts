@@ -55,7 +55,7 @@ async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> 
   }
   await untilInStep(first, second.site)
   await prepareQueue(second.site, '--to-latest')
-  await repeat(second.site, 'from-kafka', 'millrace migrate promote', { ' --dry-run': '' })
+  await repeat(second.site, 'from-kafka', 'millrace migrate promote')
   for (const user of ['emails', SUPPORT.user]) pointTo(deployment, user, second)
   shop.start('emails')
   deployment.switchTo(second)
