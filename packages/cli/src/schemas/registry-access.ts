@@ -1,4 +1,4 @@
-import { isLoopback, MillraceError } from '@millrace/base'
+import { MillraceError } from '@millrace/base'
 import {
   type RegistryConnection,
   RegistryError,
@@ -50,18 +50,16 @@ export async function openRegistry(options: RegistryOptions): Promise<SchemaRegi
 
 /**
  * Reads the registry's URL, TLS settings and credentials as `registryOptions` does. Without credentials of its own, a registry gets those of the cluster
- * only if it is named, and they are not sent in plaintext to another machine.
+ * only over HTTPS.
  */
 export async function registryConnection(options: RegistryOptions): Promise<RegistryConnection> {
   const settings = givenSettings(options.commandConfig)
   const url = urlsIn(options.registry ?? settings[URL_SETTING] ?? DEFAULT_REGISTRY)
   const { connection = {}, ...own } = await registryOptions({ ...settings, [URL_SETTING]: url.join() })
-  const parsed = url.map((one) => new URL(one))
-  const isPrivate = ({ protocol, hostname }: URL): boolean =>
-    protocol === 'https:' || isLoopback(hostname.replace(/^\[|\]$/g, ''))
+  const isHttps = (one: string): boolean => one.startsWith('https:')
   const { sasl } = connection
-  const inherits = sasl !== undefined && namesRegistry(options) && parsed.every(isPrivate)
-  const tls = own.tls ?? (parsed.some(({ protocol }) => protocol === 'https:') ? connection.tls : undefined)
+  const inherits = sasl !== undefined && url.every(isHttps)
+  const tls = own.tls ?? (url.some(isHttps) ? connection.tls : undefined)
   // A registry on the internet has a certificate of a public CA.
   const trusted = tls &&
     tls !== true && { ...tls, ...(tls.ca !== undefined && { ca: [...rootCertificates, tls.ca].flat() }) }

@@ -28,7 +28,7 @@ async function restart(cluster: TestCluster): Promise<void> {
 test('a node without logins shows the cluster in its console, and lets nobody change it', async () => {
   const { port, properties } = await consoleListener()
   const url = `http://127.0.0.1:${port}`
-  await using cluster = await createTestCluster({ properties, topics: { orders: {} }, registry: true })
+  await using cluster = await createTestCluster({ secured: false, properties, topics: { orders: {} }, registry: true })
   await schemaRegistry({ url: cluster.registry }).admin.register('orders-value', { schema: '"string"' })
   await restart(cluster)
   const shown = await eventually('the topics', async () => {

@@ -41,7 +41,7 @@ test('a node with a schema registry reads and creates no topic before somebody u
   const port = await freePort()
   const url = `http://127.0.0.1:${port}`
   const properties = { 'schema.registry.listener': `127.0.0.1:${port}` }
-  await using cluster = await createTestCluster({ properties, http: true })
+  await using cluster = await createTestCluster({ secured: false, properties, http: true })
   await begun(url)
   expect(await cluster.client.admin.listTopics()).toStrictEqual([])
   expect(await call(url, 'POST /subjects/orders-value/versions', SCHEMA)).toMatchObject({
@@ -60,7 +60,10 @@ test('a node with a schema registry reads and creates no topic before somebody u
 test('a node that stops lets its registry answer the requests that have begun', async () => {
   const port = await freePort()
   const url = `http://127.0.0.1:${port}`
-  await using cluster = await createTestCluster({ properties: { 'schema.registry.listener': `127.0.0.1:${port}` } })
+  await using cluster = await createTestCluster({
+    secured: false,
+    properties: { 'schema.registry.listener': `127.0.0.1:${port}` },
+  })
   await begun(url)
   const headers = { 'content-type': 'application/json', 'content-length': 2, expect: '100-continue' }
   const request = httpRequest(url, { method: 'POST', headers })
@@ -82,7 +85,7 @@ test('a node that stops lets its registry answer the requests that have begun', 
 test('a record of the schemas that cannot be used is named by /readyz of the node, which stays ready', async () => {
   const port = await freePort()
   const properties = { 'schema.registry.listener': `127.0.0.1:${port}` }
-  await using cluster = await createTestCluster({ properties, http: true })
+  await using cluster = await createTestCluster({ secured: false, properties, http: true })
   await begun(`http://127.0.0.1:${port}`)
   await call(`http://127.0.0.1:${port}`, 'GET /subjects')
   await cluster.send('_schemas', [{ key: 'no key', value: 'no value' }])
@@ -104,7 +107,7 @@ test('a node starts without its schema registry if another program has the port,
   onTestFinished(() => void other.close())
   const { port } = other.address() as { readonly port: number }
   const properties = { 'schema.registry.listener': `127.0.0.1:${port}` }
-  await using cluster = await createTestCluster({ properties, http: true })
+  await using cluster = await createTestCluster({ secured: false, properties, http: true })
   const warnings = await eventually('the warning', async () => {
     const text = await (await fetch(`${cluster.http[0]}/readyz`)).text()
     return text.includes('schema-registry') ? text : null

@@ -10,7 +10,7 @@ import { snapshot } from './snapshot.ts'
 const NEVER = new AbortController().signal
 
 test('the console reads what the nodes write about changes, the newest first and in parts', async () => {
-  await using cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
+  await using cluster = await createTestCluster({ secured: false, properties: { 'changes.topic.enable': 'true' } })
   const { admin } = cluster.client
   const read = async (max: number, beforeMs: number | null = null) => {
     const found = await readChanges(cluster.client, { max, beforeMs, signal: NEVER })
@@ -37,7 +37,7 @@ test('the console reads what the nodes write about changes, the newest first and
 })
 
 test('the page leads past many changes of one time, and does not take a lost leader for no changes', async () => {
-  await using cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
+  await using cluster = await createTestCluster({ secured: false, properties: { 'changes.topic.enable': 'true' } })
   const { client } = cluster
   const quotas = { producer_byte_rate: 1_000 }
   await client.admin.quotas.alter(Array.from({ length: 1_010 }, (_, at) => ({ entity: { user: `u${at}` }, quotas })))

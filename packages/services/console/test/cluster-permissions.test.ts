@@ -123,7 +123,11 @@ it.each(['/', '/brokers', '/brokers/1', '/clients', '/changes', '/access'])(
 
 it('says why quotas are missing', async () => {
   expect(await ask('eve', '/clients?change=quota')).toMatchObject({
-    body: { quotas: { why: expect.stringContaining('--allow describe,describe-configs') as string } },
+    body: {
+      quotas: {
+        why: expect.stringContaining('acl add --user eve --cluster --allow describe,describe-configs') as string,
+      },
+    },
   })
 })
 

@@ -2,6 +2,7 @@ import { ErrorCode, MillraceError } from '@millrace/base'
 import { type Acl, type Admin, isAuthorizationError, KafkaError } from '@millrace/client'
 
 const AUTHORIZER = 'authorizer.class.name'
+const LIST_TIMEOUT_MS = 15_000
 const TIMEOUT_MS = 5_000
 
 /**
@@ -13,7 +14,7 @@ export async function listAcls(
   filter: Parameters<Admin['acls']['list']>[0] = {},
 ): Promise<readonly Acl[] | null> {
   try {
-    return await admin.acls.list(filter, { timeoutMs: TIMEOUT_MS })
+    return await admin.acls.list(filter, { timeoutMs: LIST_TIMEOUT_MS })
   } catch (error) {
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.SECURITY_DISABLED) throw error
     await confirmNoAuthorizer(admin, error)

@@ -28,8 +28,10 @@ const MAX_CHARACTERS = 60
 export function outsideOf(config: Readonly<Record<string, unknown>>): string {
   const given = config['connector.class']
   const name = typeof given === 'string' ? (given.split('.').at(-1) ?? '') : ''
-  const system =
-    SYSTEMS.find(([word]) => word.test(name.toLowerCase()))?.[1] ?? name.replace(/(?:Source|Sink)?(?:Connector)?$/, '')
+  // A JDBC connector has its database in the scheme of its URL.
+  const scheme = /^(?:jdbc:)?(\w+):/.exec(String(config['connection.url']))?.[1] ?? ''
+  const words = `${name} ${/jdbc/i.test(name) ? scheme : ''}`.toLowerCase()
+  const system = SYSTEMS.find(([word]) => word.test(words))?.[1] ?? name.replace(/(?:Source|Sink)?(?:Connector)?$/, '')
   const place = PLACES.map((key) => config[key]).find((value) => typeof value === 'string' && value !== '')
   return [system, typeof place === 'string' ? place.slice(0, MAX_CHARACTERS) : '']
     .filter((part) => part !== '')

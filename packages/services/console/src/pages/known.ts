@@ -1,20 +1,31 @@
 import { ErrorCode } from '@millrace/base'
-import { findAuthorizationError, KafkaError } from '@millrace/client'
+import { AuthorizationError, findAuthorizationError, grantCommand, KafkaError } from '@millrace/client'
 
 /** What could be read, or why not. */
 export type Known<T> = readonly T[] | { readonly why: string }
 
 /** `reading` resolves with null if the cluster has no authorizer. An unexpected error is rethrown. */
-export async function known<T>(reading: Promise<readonly T[] | null>): Promise<Known<T>> {
+export async function known<T>(reading: Promise<readonly T[] | null>, what = 'this'): Promise<Known<T>> {
   try {
     return (await reading) ?? { why: 'This cluster has no authorizer: every client has full access.' }
   } catch (error) {
     const denial = findAuthorizationError(error)
-    if (denial !== null) return { why: `You are not authorized to view this: ${denial.message}` }
+    if (denial instanceof AuthorizationError) return { why: denied(denial, what) }
     if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION)
       return { why: 'The brokers are too old to report this.' }
     throw error
   }
+}
+
+/** The pages that show configs of the cluster also require `describe` on it, so the command grants both. */
+function denied({ principal, missing }: AuthorizationError, what: string): string {
+  const describe = grantCommand(principal, {
+    resourceType: 'cluster',
+    resourceName: 'kafka-cluster',
+    operation: 'describe',
+  })
+  const needsConfigs = missing.some(({ operation }) => operation === 'describe-configs')
+  return `You are not authorized to view ${what}. An administrator can grant access: ${describe}${needsConfigs ? ',describe-configs' : ''}`
 }
 
 export function isKnown<T>(state: Known<T>): state is readonly T[] {

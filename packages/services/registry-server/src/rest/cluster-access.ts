@@ -27,7 +27,7 @@ export class ClusterAccess implements RegistryAccess {
       claim,
     })
     const authorizer = new ClusterAuthorizer(deps)
-    await authorizer.read().catch((error: Error) => {
+    await authorizer.open().catch((error: Error) => {
       if (!isAuthorizationError(error)) throw error
       const message = `The user of the registry may not read the ACLs of the cluster: ${error.message}`
       throw new MillraceError('REQUEST_REFUSED', message, { cause: error })

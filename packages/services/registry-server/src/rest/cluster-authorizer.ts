@@ -1,5 +1,6 @@
-import { type Logger, MillraceError } from '@millrace/base'
-import { type Acl as ListedAcl, type Client, findAuthorizationError } from '@millrace/client'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isRetriable, type Logger, MillraceError } from '@millrace/base'
+import { type Acl as ListedAcl, type Client, findAuthorizationError, isAuthorizationError } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
 import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
 import { aclsForSubjects, type RegistryUser, registryUser } from './access.ts'
@@ -8,6 +9,8 @@ import { aclsForSubjects, type RegistryUser, registryUser } from './access.ts'
 const VALID_MS = 10_000
 /** While the ACLs cannot be read, the last ones apply until they are this old. After that nobody is served. */
 const MAX_AGE_MS = 30_000
+/** How long a request waits for newer ACLs while the last ones still apply. */
+const WAIT_MS = 3_000
 const RETRY_MS = 1_000
 const TIMEOUT_MS = 5_000
 const REMINDER_MS = 60_000
@@ -56,16 +59,33 @@ export class ClusterAuthorizer {
 
   /** Rejects with a retriable error if the current ACLs are unknown. */
   async user(name: string, host: string): Promise<RegistryUser> {
-    await this.refreshIfDue()
+    const refreshing = this.refreshIfDue()
+    if (this.reading !== null) await Promise.race([refreshing, sleep(WAIT_MS, undefined, { ref: false })])
+    if (!this.isRecent) await refreshing
     const { known, failure } = this
-    if (known !== null && (failure === null || performance.now() - known.readMs < MAX_AGE_MS))
+    if (known !== null && (failure === null || this.isRecent))
       return registryUser({ principal: { type: 'User', name }, host }, known.authorizer)
     const message = `Nobody can be authorized, because the ACLs of the cluster cannot be read: ${failure?.error.message}`
     throw new MillraceError('UNREACHABLE', message, { retriable: true, cause: failure?.error })
   }
 
-  /** Reads the ACLs and the settings now. */
-  async read(): Promise<void> {
+  /** Resolves when the ACLs are known, and waits for a cluster that does not respond. Rejects if it refuses. */
+  async open(): Promise<void> {
+    for (;;)
+      try {
+        return await this.read()
+      } catch (error) {
+        if (isAuthorizationError(error) || !isRetriable(error)) throw error
+        this.warn({ error }, 'cannot read the ACLs yet, retrying')
+        await sleep(RETRY_MS)
+      }
+  }
+
+  private get isRecent(): boolean {
+    return this.known !== null && performance.now() - this.known.readMs < MAX_AGE_MS
+  }
+
+  private async read(): Promise<void> {
     const readMs = performance.now()
     const listed = await listAcls(this.deps.client.admin)
     const authorizer = listed === null ? null : authorizerWith(listed, await this.readSettings())

@@ -14,6 +14,8 @@ const TONES = ['', 'warn', 'err']
 const MAX_CHARACTERS = 17
 const MAX_OF_TOPIC = 21
 const MAX_SMALL = 21
+const CHARACTER_WIDTH = 7
+const SPEED_CHARACTERS = 11
 
 /** The part of the pipeline that is drawn. */
 export interface Part {
@@ -88,7 +90,7 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
       aria-label="From sources to sinks. The table below has the same information."
     >
       ${Array.from({ length: columns }, (_, at) => html`<text class="head" x="${left(at)}" y="10">${headOf(at, columns)}</text>`)}
-      ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${lineOf(way)}" />`)}
+      ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${lineOf(way, byId.has(way.from) ? BOX_WIDTH : labelWidth(way.from))}" />`)}
       ${boxes.map((box) => {
         const program = byId.get(box.id)
         return program === undefined ? topicBox(box, snapshot) : programBox(box, program)
@@ -99,6 +101,11 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
 
 function topicId(topic: string): string {
   return `topic ${topic}`
+}
+
+/** A topic has no frame, so its lines begin where its name and its speed end. */
+function labelWidth(id: string): number {
+  return Math.min(BOX_WIDTH, 10 + CHARACTER_WIDTH * Math.max(id.length - topicId('').length, SPEED_CHARACTERS))
 }
 
 function left(column: number): number {
@@ -112,11 +119,12 @@ function headOf(column: number, columns: number): string {
 }
 
 /** A line goes straight through a column, and bends in the space between two. */
-function lineOf({ points }: Way): string {
+function lineOf({ points }: Way, startWidth: number): string {
   const [first, ...rest] = points
   if (first === undefined) return ''
   let y = first.y + TOP
-  let path = `M${left(first.column) + BOX_WIDTH} ${y}`
+  let path = `M${left(first.column) + startWidth} ${y}`
+  if (startWidth < BOX_WIDTH) path += `H${left(first.column) + BOX_WIDTH}`
   for (const [at, point] of rest.entries()) {
     const [from, to] = [left(point.column - 1) + BOX_WIDTH, left(point.column)]
     const next = point.y + TOP
@@ -156,7 +164,7 @@ function topicBox({ id, column, y, isAgain }: Box, { topics }: ClusterSnapshot):
         class="gap"
         x="${left(column)}"
         y="${y + TOP - BOX_HEIGHT / 2}"
-        width="${BOX_WIDTH}"
+        width="${labelWidth(id)}"
         height="${BOX_HEIGHT}"
       />
       <text x="${left(column) + 5}" y="${y + TOP - 3}">${short(name, MAX_OF_TOPIC)}</text>

@@ -105,7 +105,8 @@ const LEFT = {
 function leftOut({ left, programs }: Part, all: readonly Program[]): Markup {
   return html`<p class="foot">
     ${left !== null && `The graph has at most ${MAX_BOXES} boxes: ${countText(programs.length)} of ${countText(all.length)} applications and connectors. ${LEFT[left]}`}
-    Other producers are not shown, because the cluster does not report them.
+    The cluster does not report producers. They and the outputs of consumer groups are shown where ACLs for single
+    topics allow them, and you may view these ACLs.
   </p>`
 }
 

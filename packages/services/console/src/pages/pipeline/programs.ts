@@ -3,9 +3,10 @@ import type { ClusterSnapshot, Gap, GroupState } from '@millrace/diagnostics'
 import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
 import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
 import { addressOf, type PageRequest } from '../page.ts'
+import { recentAcls, withAclWrites } from './acl-programs.ts'
 import { connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 
-/** A program that writes or reads topics: a connector, a stream application, or a group of consumers. */
+/** A program that writes or reads topics: a connector, a stream application, or a group of consumers or a producer (`readers`). */
 export interface Program {
   readonly id: string
   readonly name: string
@@ -34,7 +35,9 @@ export async function programsFor(
   )
   const names = stored.map(({ name }) => name)
   const { topics, denied } = await programs.topologies.of(visitor.client, names)
-  const sorted = programsOf(snapshot, connectors, topics).toSorted(
+  const found = programsOf(snapshot, connectors, topics)
+  const isShown = (topic: string): boolean => snapshot.topics.get(topic)?.isInternal === false
+  const sorted = withAclWrites(found, await recentAcls(request), isShown).toSorted(
     (a, b) => weightOf(b) - weightOf(a) || (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1),
   )
   const gaps = Array.from(denied, ([name, { message }]) => ({
@@ -126,7 +129,7 @@ function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts):
     kind: isApplication ? 'application' : 'readers',
     tone: isTroubled ? 'err' : isApplication && members === 0 ? 'warn' : '',
     tasks: isTroubled && behindMs !== null ? `${durationText(behindMs)} behind` : people,
-    about: isApplication ? 'stream' : 'program',
+    about: isApplication ? 'stream' : group.type === 'share' ? 'queue' : 'program',
     address: addressOf(['groups', name]),
     reads: topics?.reads ?? group.topics.filter((topic) => !isOwn(topic, name)),
     writes: topics?.writes ?? [],

@@ -30,7 +30,7 @@ async function view(request: PageRequest): Promise<PageView> {
   return {
     title: 'Schemas',
     main: html`<h1>
-        ${all.length === 0 ? (isFiltered ? 'There is no schema that you may view.' : 'No schema is registered.') : `Schemas of ${countOf(all.length, 'subject')}`}
+        ${all.length === 0 ? 'No schema is registered.' : `Schemas of ${countOf(all.length, 'subject')}`}
       </h1>
       ${
         all.length === 0

@@ -26,7 +26,7 @@ async function view(request: PageRequest): Promise<PageView> {
 /** The ACLs that concern the topic, or why there are none to show. */
 async function topicAclsOf({ visitor }: PageRequest, { name }: TopicState): Promise<readonly Acl[] | string> {
   const filter = { resourceType: 'topic', resourceName: name, patternType: 'match' } as const
-  const acls = await known(listAcls(visitor.client.admin, filter))
+  const acls = await known(listAcls(visitor.client.admin, filter), 'ACLs')
   return isKnown(acls) ? acls : acls.why
 }
 
