@@ -63,7 +63,7 @@ it('waits for a cluster that does not run yet', async () => {
     await nowhere.line('the cluster cannot be reached yet, retrying')
   }
   await cluster.stop(1)
-  await using early = new Running('registry', ...at, '--topic', 'early', '--listener', '127.0.0.1:0')
+  await using early = new Running('registry', ...connectTo(cluster), '--topic', 'early', '--listener', '127.0.0.1:0')
   await early.line('the cluster cannot be reached yet, retrying')
   await cluster.start(1)
   expect(await subjects(await early.url())).toEqual([])

@@ -118,9 +118,10 @@ it('commands reach the cluster and its HTTPS registry with one properties file',
     code: 0,
     stdout: expect.stringContaining('orders-value'),
   })
-  expect(await run(['query', 'select value.total as total from orders', '--csv', ...file])).toMatchObject({
+  expect(await run(['query', "select value->>'total' as total from orders", '--csv', ...file])).toMatchObject({
     code: 0,
     stdout: 'total\n1\n',
+    stderr: expect.stringContaining('Read 1 of 1 record'),
   })
   const denial = { code: 1, stderr: expect.stringMatching(/User:ada is not authorized[^]*acl add --user ada/) }
   expect(await run(['schema', 'show', 'salaries-value', ...file])).toMatchObject(denial)
