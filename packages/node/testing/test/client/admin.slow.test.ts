@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
 import { patientKafka } from '../patient-kafka.ts'
 
-const { bootstrap, client, newName, newTopic } = await connectTarget()
+const { connection, client, newName, newTopic } = await connectTarget()
 const { admin } = client
 const hasAuthorizer = await admin.acls.list().then(
   () => true,
@@ -329,7 +329,7 @@ describe('the cluster', () => {
 
   it('finds transactions that were left open, and ends them', async () => {
     const [topic, id] = [await newTopic(1), newName()]
-    const kafka = patientKafka({ bootstrap })
+    const kafka = patientKafka({ ...connection, connection })
     const producer = kafka.producer({ transactionalId: id, idempotent: true, maxInFlightRequests: 1 })
     await producer.connect()
     const transaction = await producer.transaction()

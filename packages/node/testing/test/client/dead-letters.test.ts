@@ -15,7 +15,7 @@ import { createTestCluster } from '../../src/index.ts'
 import { QUICK_COORDINATORS } from '../quick-groups.ts'
 import { connectTarget } from './target.ts'
 
-const { bootstrap, client, newName, newTopic } = await connectTarget()
+const { connection, client, newName, newTopic } = await connectTarget()
 const { admin, deadLetters } = client
 
 function letter(topic: string, origin: string, value: string | Uint8Array, message = 'failed'): ProducerRecord {
@@ -165,7 +165,7 @@ test('the progress has as many replicas as the dead letters, even if the default
 
 test('a run whose clock is wrong says so, blames no record, and tries only once', async () => {
   const { origin, dead } = await failed(['a', 'b', 'c', 'd'], { 'message.timestamp.type': 'LogAppendTime' })
-  await using ahead = createClientIn({ ...PROCESS, wallMs: () => Date.now() + 86_400_000 }, { bootstrap })
+  await using ahead = createClientIn({ ...PROCESS, wallMs: () => Date.now() + 86_400_000 }, connection)
   await expect(ahead.deadLetters.sendBack(dead, { origin })).rejects.toMatchObject({
     fix: expect.stringContaining('clock'),
   })
@@ -224,7 +224,7 @@ test('a read that retention overtakes fails, and says to run it again', async ()
     }
     return { write, destroy: () => socket.destroy() }
   }
-  await using slow = createClientIn({ ...PROCESS, connect }, { bootstrap })
+  await using slow = createClientIn({ ...PROCESS, connect }, connection)
   await expect(slow.deadLetters.list(dead)).rejects.toMatchObject({ fix: expect.stringMatching(/^Run again/) })
   expect(await slow.deadLetters.list(dead)).toMatchObject({ total: 1 })
 })
@@ -234,7 +234,7 @@ test('a list says what it has not read, and fails if its client is closed', asyn
   expect(await deadLetters.list(dead, { last: 2 })).toMatchObject({ total: 2, unread: 1 })
   expect(await deadLetters.list(dead, { since: Date.now() + 1 })).toMatchObject({ total: 0 })
   await expect(deadLetters.list(dead, { signal: AbortSignal.abort() })).rejects.toThrow('aborted')
-  const closing = createClient({ bootstrap })
+  const closing = createClient(connection)
   const listing = closing.deadLetters.list(dead)
   await closing.close()
   await expect(listing).rejects.toThrow('closed')
@@ -283,7 +283,7 @@ test('a run that another one overtakes after its scan sends nothing twice', asyn
       destroy: () => socket.destroy(),
     }
   }
-  await using slow = createClientIn({ ...PROCESS, connect }, { bootstrap })
+  await using slow = createClientIn({ ...PROCESS, connect }, connection)
   const onProgress = (): void => void (overtaking ??= deadLetters.sendBack(dead, { origin }))
   expect(await slow.deadLetters.sendBack(dead, { origin, onProgress })).toMatchObject({
     sent: 0,
@@ -310,7 +310,7 @@ async function sendBackUntilKilled(requests: number, dead: string, options: Send
     }
     return { write, destroy: () => socket.destroy() }
   }
-  const mortal = createClientIn({ ...PROCESS, connect }, { bootstrap })
+  const mortal = createClientIn({ ...PROCESS, connect }, connection)
   try {
     return await Promise.race([mortal.deadLetters.sendBack(dead, options), killed.promise])
   } finally {

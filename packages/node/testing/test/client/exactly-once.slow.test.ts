@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { runSnippet } from './snippets.ts'
 import { connectTarget } from './target.ts'
 
-const { bootstrap, client, cluster, newName, newTopic } = await connectTarget()
+const { connection, client, cluster, newName, newTopic } = await connectTarget()
 const VALUES = Array.from({ length: 4_000 }, (_, number) => `${number}`).toSorted()
 
 async function read(topic: string, committedOnly = true): Promise<string[]> {
@@ -93,7 +93,7 @@ class Copy {
   /** Runs until `stop`. */
   async run(transactionalId: string): Promise<void> {
     while (!this.isDone) {
-      const own = createClient({ bootstrap, metadataMaxAgeMs: 1_000 })
+      const own = createClient({ ...connection, metadataMaxAgeMs: 1_000 })
       const instance = { transactionalId, client: own }
       const consumer = own.consumer({ group: `${this.from.input}-copy`, topics: [this.from.input] })
       this.instances.add(instance)
@@ -187,7 +187,7 @@ describe('a copy of a topic by two instances', () => {
 test('the example in the manual writes an invoice for each order', async () => {
   const [orders, invoices] = [await newTopic(1), await newTopic(1)]
   await client.producer({ value: json() }).sendAll([1, 2].map((id) => ({ topic: orders, key: 'k', value: { id } })))
-  const own = createClient({ bootstrap })
+  const own = createClient(connection)
   const invoiceFor = ({ id }: { readonly id: number }): unknown => ({ order: id })
   const texts = { orders, invoices, billing: newName(), 'billing-1': newName() }
   const running = runSnippet('develop/transactions', 'Process records exactly once', {

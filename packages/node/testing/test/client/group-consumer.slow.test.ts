@@ -5,7 +5,7 @@ import type { TestCluster } from '../../src/index.ts'
 import { connectTarget } from './target.ts'
 import { quickClient } from '../quick-groups.ts'
 
-const { bootstrap, client, cluster, newName, newTopic: newEmptyTopic } = await connectTarget()
+const { connection, client, cluster, newName, newTopic: newEmptyTopic } = await connectTarget()
 const utf8 = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
 
 async function newTopic(partitions: number, records = 0): Promise<string> {
@@ -68,7 +68,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
 
   test('finds a topic that is created later, also if nothing else of its client asks for it', async () => {
     const topic = newName()
-    await using own = quickClient({ bootstrap })
+    await using own = quickClient(connection)
     const consumer = own.consumer({ group: topic, topics: [topic], protocol })
     const records = consumer[Symbol.asyncIterator]()
     const reading = records.next()

@@ -1,5 +1,6 @@
 // Each kind of client runs with its row of the table of ACLs, less one ACL. It must name exactly that ACL, and must skip no record once the printed
 // command was run and, if it has stopped, it was restarted.
+import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   aclsFor,
@@ -11,7 +12,7 @@ import {
   NonRetriableError,
   text,
 } from '@millrace/client'
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, describe, expect, test, vi } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
 import { createTestCluster } from '../../src/index.ts'
 import { QUICK_COORDINATORS } from '../quick-groups.ts'
@@ -20,7 +21,7 @@ const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATO
 const { admin } = cluster.client
 afterAll(() => cluster.close())
 
-const PATIENT = { timeout: 60_000, interval: 20 }
+const PATIENT = { timeout: 60_000, interval: 100 }
 const COMMAND =
   /User:(\S+) is not authorized to .*Grant it with: millrace acl add --user \1 --(\S+) (\S+) --allow ([a-z-]+)$/
 
@@ -119,7 +120,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: async (client, { input, output }, signal) => {
       while (!signal.aborted) {
         await client.deadLetters.sendBack(input, { origin: output })
-        await sleep(20)
+        await sleep(100)
       }
     },
   },
@@ -189,7 +190,7 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
     ...whileRunning.map((acl) => ({ ...acl, when: 'while it runs' })),
   ]
 
-  test.each(all)(
+  test.concurrent.each(all)(
     'that lacks $operation on $resourceName $when names it, and skips nothing',
     async ({ at, when }) => {
       const user = `app${++cases}`
@@ -212,14 +213,16 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
       }
       const handled = async (): Promise<void> => {
         const failing = sent.filter((value) => own.deadLetterTopic === dead && value.startsWith('bad'))
-        await expect
-          .poll(() => distinctValues(output), PATIENT)
-          .toEqual(sent.filter((value) => !failing.includes(value)).toSorted())
-        await expect.poll(() => distinctValues(dead), PATIENT).toEqual(failing)
+        await vi.waitFor(
+          async () =>
+            expect(await distinctValues(output)).toEqual(sent.filter((value) => !failing.includes(value)).toSorted()),
+          PATIENT,
+        )
+        await vi.waitFor(async () => expect(await distinctValues(dead)).toEqual(failing), PATIENT)
       }
       const remove = async (): Promise<void> => {
         await admin.acls.delete([removed])
-        await expect.poll(() => admin.acls.list(removed), PATIENT).toEqual([])
+        await vi.waitFor(async () => expect(await admin.acls.list(removed)).toEqual([]), PATIENT)
       }
       await admin.createTopics([{ name: input }, { name: output }, { name: dead }])
       await cluster.addApplication(own)
@@ -230,15 +233,16 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
       const { complaints } = supervisor
       if (when === 'while it runs') {
         await handled()
-        expect(complaints).toEqual([])
+        assert.deepEqual(complaints, [])
         await remove()
         await send(1)
       }
-      await expect.poll(() => complaints.length, PATIENT).toBeGreaterThan(0)
+      await vi.waitUntil(() => complaints.length > 0, PATIENT)
       const printed = printedAcl(complaints[0] as string)
       const { principal, resourceType, resourceName, operation, patternType } = removed
-      const name = patternType === 'prefixed' ? expect.stringContaining(resourceName) : resourceName
-      expect(printed).toEqual({ principal, resourceType, resourceName: name, operation })
+      const name =
+        patternType === 'prefixed' ? printed.resourceName.slice(0, resourceName.length) : printed.resourceName
+      expect({ ...printed, resourceName: name }).toEqual({ principal, resourceType, resourceName, operation })
 
       await send(2)
       await admin.acls.create([printed])

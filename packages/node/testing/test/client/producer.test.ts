@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
 import { patientKafka } from '../patient-kafka.ts'
 
-const { bootstrap, client, newTopic } = await connectTarget()
+const { connection, client, newTopic } = await connectTarget()
 
 async function readAll(topic: string): Promise<ConsumedRecord[]> {
   const records: ConsumedRecord[] = []
@@ -77,7 +77,7 @@ describe('a producer against a cluster', () => {
     async (partitioner, createPartitioner) => {
       const topic = await newTopic(5)
       const keys = Array.from({ length: 100 }, (_, at) => `schlüssel ${at}`)
-      const theirs = patientKafka({ bootstrap }).producer({ createPartitioner })
+      const theirs = patientKafka({ ...connection, connection }).producer({ createPartitioner })
       await theirs.connect()
       await theirs.send({ topic, messages: keys.map((key) => ({ key, value: 'x' })) })
       await theirs.disconnect()

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
 import { patientKafka } from '../patient-kafka.ts'
 
-const { bootstrap, client, newTopic } = await connectTarget()
-const kafka = patientKafka({ bootstrap })
+const { connection, client, newTopic } = await connectTarget()
+const kafka = patientKafka({ ...connection, connection })
 const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString())
 
 async function readAll(client: Client, topic: string): Promise<ConsumedRecord[]> {

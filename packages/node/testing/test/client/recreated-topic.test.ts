@@ -11,7 +11,7 @@ test.each(['consumer', 'classic'] as const)(
       topics: { orders: { partitions: 1, records: old } },
       properties: QUICK_COORDINATORS,
     })
-    await using client = quickClient({ bootstrap: cluster.bootstrap })
+    await using client = quickClient(cluster.connection)
     const { admin } = cluster.client
     const values: (string | null)[] = []
     const reached = Promise.withResolvers<void>()

@@ -9,7 +9,7 @@ test.each(['classic', 'consumer'] as const)(
       topics: { orders: { partitions: 1 } },
       properties: QUICK_COORDINATORS,
     })
-    await using client = quickClient({ bootstrap: cluster.bootstrap })
+    await using client = quickClient(cluster.connection)
     const { groups } = cluster.client.admin
     const seen: (string | null)[] = []
     let losses = 0

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { runSnippet } from './snippets.ts'
 import { connectTarget } from './target.ts'
 
-const { bootstrap, client, newTopic } = await connectTarget()
+const { connection, client, newTopic } = await connectTarget()
 const SOON = { delayMs: 20, maxDelayMs: 50 }
 
 test('a failing record is handled again in its place, then goes to the dead-letter topic, and the group goes on behind it', async () => {
@@ -65,7 +65,7 @@ test('the example of the manual charges an order and puts a tombstone into the d
   const topic = await newTopic(1)
   const dead = await newTopic(1)
   await client.producer().sendAll([null, '{"id":1}'].map((value) => ({ topic, key: `${value}`, value })))
-  const own = createClient({ bootstrap })
+  const own = createClient(connection)
   const charged: unknown[] = []
   const charge = async (order: unknown): Promise<void> => {
     charged.push(order)
@@ -81,7 +81,7 @@ test('the example of the manual charges an order and puts a tombstone into the d
 test('the example of the manual skips a record that cannot be decoded and one whose handling fails', async () => {
   const topic = await newTopic(1)
   await client.producer().sendAll(['not JSON', '{"id":1}', '{"id":2}'].map((value) => ({ topic, value })))
-  const own = createClient({ bootstrap })
+  const own = createClient(connection)
   const warnings: string[] = []
   const charge = ({ id }: { readonly id: number }): void => {
     if (id === 1) throw new RangeError('no such customer')

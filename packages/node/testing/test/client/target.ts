@@ -1,6 +1,6 @@
 // The tests in this folder use nothing but Kafka's protocol, so they run against every broker: a test cluster inside this process, or the
 // cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
-import type { Client, ClientOptions } from '@millrace/client'
+import type { Client, ClientOptions, ConnectionOptions } from '@millrace/client'
 import { afterAll } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'
 import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
@@ -9,7 +9,7 @@ const given = process.env['MILLRACE_TEST_BOOTSTRAP']?.split(',') ?? null
 let made = 0
 
 export interface Target {
-  readonly bootstrap: readonly string[]
+  readonly connection: ConnectionOptions
   readonly client: Client
   /** Null for a cluster that was named: its nodes can't be killed. */
   readonly cluster: TestCluster | null
@@ -22,8 +22,8 @@ export interface Target {
 /** Call it at the top of a test file: `const target = await connectTarget()`. */
 export async function connectTarget(options: Omit<ClientOptions, 'bootstrap'> = {}): Promise<Target> {
   const cluster = given === null ? await createTestCluster({ nodes: 3, properties: QUICK_COORDINATORS }) : null
-  const bootstrap = given ?? cluster?.bootstrap ?? []
-  const client = quickClient({ metadataMaxAgeMs: 300, ...options, bootstrap })
+  const connection = cluster?.connection ?? { bootstrap: given ?? [] }
+  const client = quickClient({ metadataMaxAgeMs: 300, ...options, ...connection })
   const topics: string[] = []
   afterAll(async () => {
     if (cluster === null) for (const topic of topics) await client.admin.deleteTopic(topic)
@@ -32,7 +32,7 @@ export async function connectTarget(options: Omit<ClientOptions, 'bootstrap'> = 
   })
   const newName = (): string => `client-test-${process.pid}-${Date.now()}-${made++}`
   return {
-    bootstrap,
+    connection,
     client,
     cluster,
     newName,

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runSnippet } from './snippets.ts'
 import { connectTarget } from './target.ts'
 
-const { bootstrap, client, newTopic } = await connectTarget()
+const { connection, client, newTopic } = await connectTarget()
 const exporter = new InMemorySpanExporter()
 const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
 const { trace, context, propagation, SpanKind, SpanStatusCode } = openTelemetry
@@ -25,7 +25,7 @@ afterAll(async () => {
 
 test('a handler runs in a span that is linked to the one in which its record was sent', async () => {
   const topic = await newTopic(1)
-  await using traced = createClient({ bootstrap, openTelemetry, clientId: 'shop' })
+  await using traced = createClient({ ...connection, openTelemetry, clientId: 'shop' })
   const tracer = trace.getTracer('test')
   const sending = tracer.startSpan('order')
   await context.with(trace.setSpan(context.active(), sending), () => traced.producer().send({ topic, value: 'x' }))
@@ -72,7 +72,7 @@ test('the channels tell what a member does, and the metrics count it', async () 
     'millrace:client:commit': (event: unknown) => void commits.push(event as CommitEvent),
   }
   for (const [name, listener] of Object.entries(listeners)) subscribe(name, listener)
-  await using own = createClient({ bootstrap })
+  await using own = createClient(connection)
   await own.producer().sendAll([0, 1, 1].map((partition) => ({ topic, partition, value: 'x' })))
   expect(own.metrics()).toMatchObject({ recordsProduced: 3, produceErrors: 0, bufferedBytes: 0 })
   const consumer = own.consumer({ group, topics: [topic], commitIntervalMs: 50 })

@@ -4,8 +4,8 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { connectTarget } from './target.ts'
 import { patientKafka } from '../patient-kafka.ts'
 
-const { bootstrap, client, newName, newTopic } = await connectTarget()
-const kafka = patientKafka({ bootstrap })
+const { connection, client, newName, newTopic } = await connectTarget()
+const kafka = patientKafka({ ...connection, connection })
 const producers: Producer[] = []
 
 afterAll(() => Promise.all(producers.map((producer) => producer.disconnect())))

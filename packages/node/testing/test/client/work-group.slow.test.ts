@@ -7,7 +7,7 @@ let cluster: TestCluster
 let members: Client
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1, topics: { kept: { partitions: 2 } }, properties: QUICK_COORDINATORS })
-  members = quickClient({ bootstrap: cluster.bootstrap })
+  members = quickClient(cluster.connection)
 })
 afterAll(async () => {
   await members.close()
@@ -86,7 +86,7 @@ describe('a work group', () => {
 describe('a group consumer whose program stores records later', () => {
   it('commits the offsets that it is given, also while a partition is taken away', async () => {
     const offsets: number[] = []
-    await using client = createClient({ bootstrap: cluster.bootstrap })
+    await using client = createClient(cluster.connection)
     await cluster.send(
       'kept',
       Array.from({ length: 10 }, (_, at) => ({ value: `${at}`, partition: 0 })),

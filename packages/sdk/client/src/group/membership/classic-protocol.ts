@@ -19,6 +19,7 @@ import { type Assignments, type AssignorMember, ASSIGNORS, type CostOf } from '.
 import type { MembershipContext } from './consumer-protocol.ts'
 import { leaveSoon } from './leaving.ts'
 import { responseTimeoutMs, type MemberIdentity, type Membership } from './membership.ts'
+import { withTopicNames } from './subscribed-topics.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { TopicPartitions } from './topic-partitions.ts'
@@ -164,7 +165,8 @@ export class ClassicMember implements Membership {
         if (!this.mustJoin) await this.wakeUp.wait(this.heartbeatMs, signal)
       } catch (error) {
         const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
-        if (!continues && !signal.aborted) return target.fail(error as Error)
+        if (!continues && !signal.aborted)
+          return target.fail(await withTopicNames(this.place.cluster, this.topics, error as Error))
         await this.wakeUp.wait(RETRY_MS, signal)
       }
     }

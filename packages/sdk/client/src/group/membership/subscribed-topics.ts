@@ -94,7 +94,7 @@ export class SubscribedTopics {
   }
 }
 
-/** Heartbeats deny a subscription without naming the topic. Resolves with such an error with the names, and with other errors as they are. */
+/** A coordinator denies a subscription without naming the topic. Resolves with such an error with the names, and with other errors as they are. */
 export async function withTopicNames<E>(
   cluster: Cluster,
   topics: readonly string[],

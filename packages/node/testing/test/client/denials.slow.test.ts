@@ -1,0 +1,196 @@
+// Denials that the table of `missing-acls.slow.test.ts` does not reach.
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type Admin,
+  type Client,
+  createClientIn,
+  type Format,
+  isAuthorizationError,
+  type NewAcl,
+  text,
+} from '@millrace/client'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
+import { RegistryError } from '../../../../sdk/registry/src/index.ts'
+import { createTestCluster } from '../../src/index.ts'
+import { QUICK_COORDINATORS } from '../quick-groups.ts'
+
+const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
+const { admin } = cluster.client
+afterAll(() => cluster.close())
+const PATIENT = { timeout: 60_000 }
+
+let users = 0
+
+/** A new user with `read` on a new topic and on a group, which both have its name. The topic has one record. */
+async function reader(): Promise<{ name: string; client: Client; warnings: string[] }> {
+  const name = `user${++users}`
+  await admin.createTopic({ name })
+  await cluster.send(name, [{ value: 'first' }])
+  const { connection } = await cluster.addApplication({ user: name, kind: 'consumer', topics: [name], group: name })
+  const warnings: string[] = []
+  const warn = (_code: string, message: string): void => void warnings.push(message)
+  const client = createClientIn({ ...PROCESS, warn }, { ...connection, connectTimeoutMs: 60_000 })
+  onTestFinished(() => client.close())
+  return { name, client, warnings }
+}
+
+async function revoke(acl: Pick<NewAcl, 'resourceType' | 'resourceName'>): Promise<void> {
+  await admin.acls.delete([acl])
+  await expect.poll(() => admin.acls.list(acl), PATIENT).toEqual([])
+}
+
+const CALLS: readonly (readonly [string, (admin: Admin, own: string) => Promise<unknown>])[] = [
+  ['--topic other --allow describe', (one) => one.describeTopic('other')],
+  ['--topic other --allow create', (one) => one.createTopic({ name: 'other' })],
+  ['--topic OWN --allow delete', (one, own) => one.deleteTopic(own)],
+  ['--topic OWN --allow delete', (one, own) => one.deleteRecords(own, 0, 1)],
+  ['--topic OWN --allow alter', (one, own) => one.createPartitions(own, 2)],
+  ['--topic OWN --allow describe-configs', (one, own) => one.topicConfigs(own)],
+  ['--topic OWN --allow alter-configs', (one, own) => one.alterTopicConfigs(own, { 'retention.ms': '1' })],
+  [
+    '--topic other --allow read',
+    (one, own) => one.groups.alterOffsets(own, [{ topic: 'other', partition: 0, offset: 0 }]),
+  ],
+  ['--group other --allow describe', (one) => one.groups.describe(['other'])],
+  ['--group other --allow delete', (one) => one.groups.delete('other')],
+  [
+    '--group other --allow read',
+    (one, topic) => one.groups.alterOffsets('other', [{ topic, partition: 0, offset: 0 }]),
+  ],
+  ['--transactional-id other --allow describe', (one) => one.transactions.describe(['other'])],
+  ['--cluster --allow describe', (one) => one.acls.list()],
+  ['--cluster --allow describe', (one) => one.quorum.describe()],
+  ['--cluster --allow describe', (one) => one.logDirs.describe()],
+  ['--cluster --allow describe-configs', (one) => one.brokerConfigs(1)],
+  ['--cluster --allow describe-configs', (one) => one.quotas.list()],
+  ['--cluster --allow alter', (one) => one.scram.set([{ user: 'x', password: 'p', mechanism: 'SCRAM-SHA-256' }])],
+]
+
+test('a denied admin call prints the command for the permission that it needs', async () => {
+  const { name, client } = await reader()
+  const printed: string[] = []
+  for (const [, call] of CALLS)
+    printed.push(
+      await call(client.admin, name).then(String, ({ message }: Error) => message.replace(/.*Grant it with: /, '')),
+    )
+  expect(printed).toEqual(CALLS.map(([options]) => `millrace acl add --user ${name} ${options.replace('OWN', name)}`))
+})
+
+test('a producer with acks 0 learns of a denial, although the broker can only close the connection', async () => {
+  const { name, client } = await reader()
+  const producer = client.producer({ acks: 0, idempotent: false })
+  const send = (): Promise<unknown> => producer.send({ topic: name, value: 'lost' }).catch((error: unknown) => error)
+  await expect.poll(send, PATIENT).toMatchObject({ missing: [{ resourceName: name, operation: 'write' }] })
+})
+
+test('a consumer whose last commit is denied says so', async () => {
+  const { name, client } = await reader()
+  const consumer = client.consumer({ group: name, topics: [name], protocol: 'classic', commitIntervalMs: 3_600_000 })
+  const running = consumer.run(async () => {
+    await revoke({ resourceType: 'group', resourceName: name })
+    void consumer.close()
+  })
+  await expect(running).rejects.toMatchObject({ missing: [{ resourceType: 'group', operation: 'read' }] })
+})
+
+test('a consumer warns when a topic no longer matches its pattern because it is denied', async () => {
+  const { name, client, warnings } = await reader()
+  const stays = `${name}-stays`
+  await admin.createTopic({ name: stays })
+  await cluster.addApplication({ user: name, kind: 'consumer', topics: [stays] })
+  const consumer = client.consumer({ group: name, topics: [new RegExp(`${name}.*`)], protocol: 'classic' })
+  const stopped = consumer.run(() => undefined).catch((error: Error) => void warnings.push(error.message))
+  await cluster.caughtUp(name)
+  consumer.pause({ topic: name, partition: 0 })
+  await revoke({ resourceType: 'topic', resourceName: name })
+  await expect.poll(() => warnings.join(), PATIENT).toContain(`--topic ${name} --allow read`)
+  await consumer.close()
+  await stopped
+})
+
+test('a worker with only read permissions serves a group that has started, and stops at a new partition', async () => {
+  const { name, client, warnings } = await reader()
+  await admin.shareGroups.alterOffsets(name, [{ topic: name, partition: 0, offset: 0 }])
+  const values: unknown[] = []
+  const running = client.queue({ group: name, topics: [name], value: text }).run(({ value }) => values.push(value))
+  const failure = running.catch((error: unknown) => error)
+  await expect.poll(() => values, PATIENT).toEqual(['first'])
+  expect(warnings.join()).toContain(`--group ${name} --allow alter-configs`)
+  await admin.createPartitions(name, 2)
+  await cluster.client.producer().send({ topic: name, partition: 1, value: 'second' })
+  expect(await failure).toMatchObject({ missing: [{ resourceName: name, operation: 'alter-configs' }] })
+  await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
+  void client.queue({ group: name, topics: [name], value: text }).run(({ value }) => values.push(value))
+  await expect.poll(() => values, PATIENT).toEqual(['first', 'second'])
+})
+
+/** A format whose registry answers 403 until `grant` is called. */
+function deniedFormat(): { value: Format<string>; grant(): void; loads(): number } {
+  let [isGranted, loads] = [false, 0]
+  const prepare = (): Promise<void> | undefined => {
+    if (isGranted) return undefined
+    loads++
+    return Promise.reject(new RegistryError('cannot read schema 1', 403, 40301, 'grant it'))
+  }
+  const value = { ...text, prepareDecode: prepare, prepareEncode: prepare }
+  return { value, grant: () => void (isGranted = true), loads: () => loads }
+}
+
+test('a 403 of the registry stops a consumer at once, and makes no record undecodable', async () => {
+  const { name, client } = await reader()
+  const { value, loads } = deniedFormat()
+  const seen: unknown[] = []
+  const consumer = client.consumer({ group: name, topics: [name], value, onUndecodable: (record) => seen.push(record) })
+  await expect(consumer.run((record) => seen.push(record))).rejects.toSatisfy(isAuthorizationError)
+  expect([seen, loads()]).toEqual([[], 1])
+})
+
+test('a 403 for the output of a transaction is not retried', async () => {
+  const { name, client } = await reader()
+  const { value, loads } = deniedFormat()
+  await cluster.addApplication({ user: name, kind: 'producer', topics: [name], transactionalId: name })
+  const running = client
+    .consumer({ group: name, topics: [name] })
+    .runInTransactions(client.producer({ transactionalId: name, value }), (_, transaction) =>
+      transaction.send({ topic: name, value: 'out' }),
+    )
+  await expect(running).rejects.toSatisfy(isAuthorizationError)
+  expect(loads()).toBe(1)
+})
+
+test('a worker keeps a job whose schema is denied, warns, and handles it at its first attempt after the grant', async () => {
+  const { name, client, warnings } = await reader()
+  const { value, grant } = deniedFormat()
+  await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
+  const attempts: number[] = []
+  void client.queue({ group: name, topics: [name], value }).run((_, { attempt }) => attempts.push(attempt))
+  await expect.poll(() => warnings, PATIENT).toEqual([expect.stringMatching(/grant it$/)])
+  grant()
+  await expect.poll(() => attempts, PATIENT).toEqual([1])
+})
+
+test('no worker fetches before the leader knows where its group starts', async () => {
+  await using own = await createTestCluster({ nodes: 3, properties: QUICK_COORDINATORS })
+  const { leaderId: controller } = await own.client.admin.quorum.describe()
+  const leader = (controller % 3) + 1
+  await own.client.admin.createTopic({ name: 'jobs', assignments: [[leader]] })
+  await own.send('jobs', [{ value: 'older than the group' }])
+  // Creates the internal topics.
+  await own.client.admin.shareGroups.alterOffsets('earlier', [{ topic: 'jobs', partition: 0, offset: 0 }])
+  await own.inSync(undefined, { timeoutMs: 60_000 })
+  // Several, because a group needs coordinators that the leader can reach.
+  const groups = Array.from({ length: 9 }, (_, at) => `workers-${at}`)
+  const served = new Set<string>()
+  await using client = createClientIn(PROCESS, {
+    ...own.connection,
+    bootstrap: [own.bootstrap[controller - 1] as string],
+  })
+  own.cut(leader, controller)
+  const changes = { 'share.auto.offset.reset': 'earliest' }
+  await client.admin.configs.alter(groups.map((name) => ({ type: 'group', name, changes })))
+  for (const group of groups) void client.queue({ group, topics: ['jobs'] }).run(() => served.add(group))
+  await sleep(2_000)
+  await own.heal()
+  await expect.poll(() => [...served].toSorted(), PATIENT).toEqual(groups)
+})
