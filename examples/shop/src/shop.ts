@@ -79,12 +79,9 @@ export class Shop {
     return shop
   }
 
-  /**
-   * Starts one service, or all. A service that exits is restarted, and reads its properties file again. `variables` are added to its environment:
-   * with `{ ORDER_VERSION: '2' }`, checkout writes the second version of its schema.
-   */
-  start(service?: Service, variables?: Record<string, string>): void {
-    for (const program of this.#select(service)) program.start(variables)
+  /** Starts one service, or all. A service that exits is restarted, and reads its source and its properties file again. */
+  start(service?: Service): void {
+    for (const program of this.#select(service)) program.start()
   }
 
   /** Stops one service, or all, until the next `start`. */

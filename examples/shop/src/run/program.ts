@@ -26,7 +26,6 @@ export class Program {
   #child: ChildProcess | null = null
   #restart: NodeJS.Timeout | undefined
   #isWanted = false
-  #variables: NodeJS.ProcessEnv = {}
 
   constructor(options: ProgramOptions) {
     this.#options = options
@@ -46,9 +45,7 @@ export class Program {
     return this.#isWanted
   }
 
-  /** `variables` are added to its environment, for this and all later runs. */
-  start(variables: NodeJS.ProcessEnv = {}): void {
-    this.#variables = { ...this.#variables, ...variables }
+  start(): void {
     this.#isWanted = true
     clearTimeout(this.#restart)
     if (this.#child !== null) return
@@ -62,7 +59,7 @@ export class Program {
     // In its own process group, it does not get the terminal's Ctrl-C, and can finish its work for the verdict.
     const child = spawn(file, args, {
       ...options,
-      env: { ...process.env, ...options.env, ...this.#variables },
+      env: { ...process.env, ...options.env },
       detached: true,
       windowsHide: true,
       stdio: ['ignore', output, output],

@@ -2,7 +2,7 @@
 import { randomInt, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Pool } from 'pg'
-import { type Customer, type Order, ORDER_V1, ORDER_V2 } from '../records.ts'
+import { type Customer, type Order, ORDER_V1 } from '../records.ts'
 import { Ledger } from '../verdict/ledger.ts'
 import { client, registry, variable } from './environment.ts'
 
@@ -10,8 +10,7 @@ const COUNTRIES = ['BR', 'DE', 'IN', 'JP', 'US'] as const
 
 const database = new Pool({ connectionString: variable('DATABASE_URL') })
 const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
-const schema = process.env['ORDER_VERSION'] === '2' ? ORDER_V2 : ORDER_V1
-const producer = client.producer({ value: registry.avro<Order>({ schema }) })
+const producer = client.producer({ value: registry.avro<Order>({ schema: ORDER_V1 }) })
 
 async function signUp(): Promise<Customer> {
   const id = randomUUID()
