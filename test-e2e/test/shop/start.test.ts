@@ -43,7 +43,7 @@ describe.skipIf(!HAS_DATABASE)('the command of the shop', { timeout: 600_000 }, 
   it('takes its processes with it when it is killed', async () => {
     const TMPDIR = temporaryDirectory()
     const shop = runShop([process.execPath, START], { env: { ...process.env, TMPDIR } })
-    await expect.poll(() => processesIn(TMPDIR).filter((line) => line.includes('node-3')), POLL).toHaveLength(1)
+    await expect.poll(() => processesIn(TMPDIR).length, POLL).toBeGreaterThan(9)
     shop.signal('SIGKILL')
     await expect.poll(() => processesIn(TMPDIR), POLL).toEqual([])
   })

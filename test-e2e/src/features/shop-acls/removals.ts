@@ -164,6 +164,9 @@ export class AclTrial {
     await this.#grantWhenNamed(admin, removal, () => output)
     await sending
     process.off('warning', print)
+    await sleep(PROPAGATION_MS)
+    // With the ACL it must succeed. The first success also creates the progress, which later runs read.
+    await shop.sendBack()
   }
 
   async #grantWhenNamed(admin: Admin, removal: Removal, output: () => string): Promise<void> {
