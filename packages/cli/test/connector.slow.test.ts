@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster, freePorts, text, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, jsonLines, run, startProcess } from './command.ts'
+import { ended, jsonLines, propertiesFile, run, startProcess } from './command.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-connector-'))
@@ -20,18 +20,25 @@ beforeAll(async () => {
   const [port] = await freePorts(1)
   url = `http://127.0.0.1:${port}`
   const settings = [
-    `bootstrap.servers=${cluster.bootstrap.join()}`,
     'group.id=command-line',
     `listeners=${url}`,
     ...['config', 'offset', 'status'].flatMap((kind) => [
-      `${kind}.storage.topic=cli-${kind}`,
+      `${kind}.storage.topic=command-line-${kind}`,
       `${kind}.storage.replication.factor=1`,
     ]),
     'value.converter=org.apache.kafka.connect.storage.StringConverter',
     'connect.protocol=sessioned',
   ]
   writeFileSync(join(folder, 'worker.properties'), settings.join('\n'))
-  worker = startProcess('connect', '--config', join(folder, 'worker.properties'))
+  const login = await cluster.addApplication({
+    kind: 'connector',
+    group: 'command-line',
+    name: '*',
+    topics: ['*'],
+    outputs: ['*'],
+  })
+  const files = ['--config', join(folder, 'worker.properties'), '--command-config', propertiesFile(login)]
+  worker = startProcess('connect', ...files)
   worker.stdout.on('data', (chunk: Buffer) => (log += chunk.toString()))
   while (!log.includes('worker ready')) await once(worker.stdout, 'data')
 })
@@ -62,6 +69,21 @@ describe('millrace connector', () => {
         `Basic ${Buffer.from(login).toString('base64')}`,
       ]),
     )
+  })
+
+  it('logs in as the user in --command-config, but only when the worker asks for it', async () => {
+    const seen: unknown[] = []
+    await using server = createServer(({ headers: { authorization } }, response) => {
+      seen.push(authorization)
+      response.writeHead(authorization === undefined ? 401 : 200).end('{}')
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const file = join(folder, 'ada.properties')
+    const module = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="ada" password="p:w";'
+    writeFileSync(file, `security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=${module}\n`)
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+    expect(await run(['connector', 'list', '--url', address, '--command-config', file])).toMatchObject({ code: 0 })
+    expect(seen).toEqual([undefined, `Basic ${btoa('ada:p:w')}`])
   })
 
   it('creates, shows, pauses, resumes and deletes a connector', async () => {

@@ -6,6 +6,10 @@ export function addConnect(program: Command): void {
     .command('connect')
     .description('run a connector worker, configured like a Kafka Connect worker')
     .requiredOption('-c, --config <file>', 'properties file of the worker, such as connect-distributed.properties')
+    .option(
+      '--command-config <file>',
+      'Kafka client properties file with the connection settings; --config overrides it',
+    )
     .option('--override <key=value>', 'override a setting in the file; may be repeated', collect)
     .option('--pretty', 'log as text instead of JSON')
     .action(async (options) => (await import('../commands/connect.ts')).connect(options))
@@ -17,6 +21,12 @@ function withWorker(command: Command): Command {
       new Option('-u, --url <url>', 'URL of the REST API of any worker')
         .env('MILLRACE_CONNECT_URL')
         .default('http://127.0.0.1:8083'),
+    )
+    .addOption(
+      new Option(
+        '--command-config <file>',
+        'Kafka client properties file, whose SASL user logs in if the worker has rest.users',
+      ).env('MILLRACE_COMMAND_CONFIG'),
     )
     .option('--json', 'print JSON, one value per line')
 }

@@ -29,18 +29,20 @@ export function withWorker(
   return {
     ...cluster,
     async startWorker() {
-      const { config } = readWorkerConfig({
-        'bootstrap.servers': bootstrap.join(),
-        'group.id': GROUP,
-        listeners: `http://${addressText({ host, port })}`,
-        'rest.advertised.host.name': ownHost(host),
-        'config.storage.topic': 'connect-configs',
-        'offset.storage.topic': 'connect-offsets',
-        'status.storage.topic': 'connect-status',
-        ...Object.fromEntries(
-          ['config', 'offset', 'status'].map((topic) => [`${topic}.storage.replication.factor`, '-1']),
-        ),
-      })
+      const { config } = readWorkerConfig(
+        {
+          'group.id': GROUP,
+          listeners: `http://${addressText({ host, port })}`,
+          'rest.advertised.host.name': ownHost(host),
+          'config.storage.topic': 'connect-configs',
+          'offset.storage.topic': 'connect-offsets',
+          'status.storage.topic': 'connect-status',
+          ...Object.fromEntries(
+            ['config', 'offset', 'status'].map((topic) => [`${topic}.storage.replication.factor`, '-1']),
+          ),
+        },
+        { bootstrap },
+      )
       const log = processLogger({ pretty: true, level: verbose ? 'info' : 'warn' })
       worker = await startWorker({ config, log })
       await createConnectors(worker.url, connectors)

@@ -8,13 +8,15 @@ import { readText } from '../text-encoding.ts'
 
 interface ConnectOptions {
   readonly config: string
+  readonly commandConfig?: string
   readonly override?: readonly string[]
   readonly pretty?: boolean
 }
 
 /** Runs a worker for connectors until a signal stops it. */
 export async function connect(options: ConnectOptions): Promise<void> {
-  const file = propertiesIn(options.config)
+  const client = options.commandConfig === undefined ? [] : propertiesIn(options.commandConfig, '--command-config')
+  const file = [...client, ...propertiesIn(options.config, '--config')]
   const flags = overridesIn(options.override)
   const properties = Object.fromEntries([...file, ...flags].map(({ key, value }) => [key, value]))
   const { config, withoutEffect, unknown } = readWorkerConfig(await resolveReferences(properties))
@@ -52,13 +54,13 @@ async function end(worker: Worker): Promise<void> {
   process.exit(0)
 }
 
-function propertiesIn(config: string): readonly Property[] {
+function propertiesIn(config: string, option: string): readonly Property[] {
   try {
     return parseProperties(readText(config))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${config} cannot be read: ${(error as Error).message}`, {
       cause: error,
-      fix: 'Specify a properties file with --config.',
+      fix: `Specify a properties file with ${option}.`,
     })
   }
 }

@@ -1,4 +1,6 @@
 import { commandText, credentialsInUrl, MillraceError } from '@millrace/base'
+import { clientConfig } from '@millrace/client'
+import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
@@ -9,6 +11,8 @@ import { readText } from '../text-encoding.ts'
 export interface WorkerOptions {
   /** The URL of the REST API of any worker. */
   readonly url: string
+  /** A properties file of Kafka's clients, with the user for a worker that requires authentication. */
+  readonly commandConfig?: string
   readonly json?: boolean
 }
 
@@ -222,34 +226,67 @@ async function jsonOf(response: Response): Promise<unknown> {
 }
 
 /** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
-export async function request({ url }: WorkerOptions, question: RestRequest): Promise<Response> {
+export async function request({ url, commandConfig }: WorkerOptions, question: RestRequest): Promise<Response> {
   const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
     throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use a worker URL, such as http://127.0.0.1:8083.')
   const parsed = new URL(base)
   const login = credentialsInUrl(parsed)
-  const init = {
-    method,
-    signal,
-    headers: {
-      ...(login !== null && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
-      ...(body !== undefined && { 'content-type': 'application/json' }),
-    },
-    ...(body !== undefined && { body: JSON.stringify(body) }),
-  }
   const address = login === null ? base : parsed.href.replace(/\/\/[^/@]*@/, '//')
-  const response = await fetch(address.replace(/\/+$/, '') + path, init).catch((error: unknown) => {
-    const { cause, message } = error as Error & { readonly cause?: { readonly code?: string } }
-    throw new MillraceError('UNREACHABLE', `Cannot reach a worker at ${address}: ${cause?.code ?? message}`, {
-      cause: error,
-      fix: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
+  const send = (authorization: string | null): Promise<Response> =>
+    fetch(address.replace(/\/+$/, '') + path, {
+      method,
+      signal,
+      headers: {
+        ...(authorization !== null && { authorization }),
+        ...(body !== undefined && { 'content-type': 'application/json' }),
+      },
+      ...(body !== undefined && { body: JSON.stringify(body) }),
+    }).catch((error: unknown) => {
+      throw unreachable(address, error)
     })
-  })
+  let response = await send(login === null ? null : basic(login))
+  // The password of the cluster goes only to a worker that asks for it.
+  const own = response.status === 401 && login === null ? await authorizationFrom(commandConfig, parsed) : null
+  if (own !== null) {
+    await response.body?.cancel()
+    response = await send(own)
+  }
   if (response.ok) return response
   const json = (await jsonOf(response)) as { readonly message?: string } | null
   throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${response.status}.`, {
     ...(response.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
-    ...(response.status === 401 && { fix: 'Specify credentials with --url http://USER:PASSWORD@HOST:PORT.' }),
+    ...(response.status === 401 && {
+      fix: 'Specify credentials with --command-config FILE, or with --url http://USER:PASSWORD@HOST:PORT.',
+    }),
   })
+}
+
+function unreachable(address: string, error: unknown): MillraceError {
+  const { cause, message } = error as Error & { readonly cause?: { readonly code?: string } }
+  return new MillraceError('UNREACHABLE', `Cannot reach a worker at ${address}: ${cause?.code ?? message}`, {
+    cause: error,
+    fix: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
+  })
+}
+
+function basic(login: string): string {
+  return `Basic ${Buffer.from(login).toString('base64')}`
+}
+
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
+
+/** The HTTP credentials of the SASL user in the client settings; null if they have none. */
+async function authorizationFrom(commandConfig: string | undefined, url: URL): Promise<string | null> {
+  const { tls, sasl } = await clientConfig(givenSettings(commandConfig))
+  if (!sasl) return null
+  if (tls && url.protocol !== 'https:' && !LOOPBACK.test(url.hostname))
+    throw new UsageError(
+      `The worker at ${url.host} requires authentication, but the client settings allow their credentials only over TLS.`,
+      'Use the https URL of a TLS proxy in front of the worker, or accept plain HTTP with --url http://USER:PASSWORD@HOST:PORT.',
+    )
+  const secret = sasl.mechanism === 'OAUTHBEARER' ? sasl.token : sasl.password
+  const text = typeof secret === 'function' ? await secret() : secret
+  return sasl.mechanism === 'OAUTHBEARER' ? `Bearer ${text}` : basic(`${sasl.username}:${text}`)
 }

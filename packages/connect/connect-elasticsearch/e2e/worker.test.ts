@@ -21,11 +21,11 @@ const SETTINGS = {
   'session.timeout.ms': 15_000,
   'memory.bytes': 4 << 20,
   'offset.flush.interval.ms': 200,
-  'config.storage.topic': 'configs',
+  'config.storage.topic': 'workers-configs',
   'config.storage.replication.factor': 1,
-  'offset.storage.topic': 'offsets',
+  'offset.storage.topic': 'workers-offsets',
   'offset.storage.replication.factor': 1,
-  'status.storage.topic': 'status',
+  'status.storage.topic': 'workers-status',
   'status.storage.replication.factor': 1,
   'key.converter': 'StringConverter',
   'value.converter': 'JsonConverter',
@@ -91,7 +91,14 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
     const [port] = await freePorts(1)
     url = `http://127.0.0.1:${port}`
     ;[cluster, server] = await Promise.all([startCluster(), startServer('opensearch')])
-    const settings = { ...SETTINGS, 'bootstrap.servers': cluster.bootstrap.join(), listeners: url }
+    const login = await cluster.addApplication({
+      kind: 'connector',
+      group: 'workers',
+      name: '*',
+      topics: ['*'],
+      outputs: ['*'],
+    })
+    const settings = { ...SETTINGS, ...login.clientProperties, listeners: url }
     writeFileSync(
       join(folder, 'worker.properties'),
       Object.entries(settings)

@@ -6,6 +6,7 @@ import { NOTHING } from '../src/record.ts'
 import { SinkDelivery } from '../src/tasks/sink-delivery.ts'
 import type { SourceItem } from '../src/tasks/source-loop.ts'
 import { Planner, type PlannerParts } from '../src/worker/planner.ts'
+import { WorkerDenials } from '../src/denials.ts'
 import { LOG } from './logs.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
@@ -122,7 +123,8 @@ it.each(['STARTED', 'STOPPED'])(
     }
     const producer = { transaction: async () => undefined, [Symbol.asyncDispose]: async () => undefined }
     const planner: Planner = new Planner({
-      clients: { producer: { producer: () => producer } },
+      connections: { open: async () => ({ ...producer, clients: { producer: { producer: () => producer } } }) },
+      denials: new WorkerDenials(LOG),
       config: { 'exactly.once.source.support': 'enabled' },
       configs: {
         names: ['list'],

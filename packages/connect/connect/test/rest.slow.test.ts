@@ -50,7 +50,8 @@ beforeAll(async () => {
   cluster = await startCluster({ nodes: 1, topics: { lines: {} } })
   writeFileSync(join(folder, 'in.txt'), 'one\ntwo\nthree\n')
   const json = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
-  worker = await startTestWorker(cluster, { properties: json })
+  // Resetting the offsets of a sink deletes its group, which the ACLs of a worker do not allow.
+  worker = await startTestWorker(cluster, { properties: { ...cluster.clientProperties, ...json } })
 })
 afterAll(async () => {
   await worker.stop()

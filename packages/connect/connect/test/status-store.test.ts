@@ -1,13 +1,19 @@
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { type Status, StatusStore } from '../src/state/status-store.ts'
+import { WorkerDenials } from '../src/denials.ts'
 import { LOG } from './logs.ts'
 
 it('keeps the status of a later generation, until the group counts from 1 again', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   const { client } = cluster
   const settings = { topic: 'statuses', partitions: 1, isOrdered: false, replicationFactor: 1, configs: {} }
-  const store = new StatusStore(settings, { client, producer: client.producer({ lingerMs: 0 }), log: LOG })
+  const store = new StatusStore(settings, {
+    client,
+    producer: client.producer({ lingerMs: 0 }),
+    log: LOG,
+    denials: new WorkerDenials(LOG),
+  })
   await store.topic.start()
   await store.load()
   const status = (worker: string, generation: number): Status => ({ state: 'RUNNING', worker_id: worker, generation })

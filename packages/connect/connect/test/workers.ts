@@ -49,12 +49,34 @@ export function workerProperties(
   }
 }
 
-export function startTestWorker(
-  cluster: Pick<TestCluster, 'bootstrap'>,
+/** A test cluster, or only addresses, such as those of a proxy. */
+type Target = Pick<TestCluster, 'bootstrap'> & Partial<Pick<TestCluster, 'addApplication'>>
+
+/** The settings of a worker. On a secured cluster it runs with its row of ACLs, unless the test gives it a user. */
+export async function propertiesFor(
+  cluster: Target,
+  more: Readonly<Record<string, string>> = {},
+): Promise<Readonly<Record<string, string>>> {
+  const group = more['group.id'] ?? 'connect'
+  const application = {
+    kind: 'connector',
+    user: `worker-of-${group}`,
+    group,
+    name: '*',
+    topics: ['*'],
+    outputs: ['*'],
+    ...(more['exactly.once.source.support'] === 'enabled' && { transactionalId: `${group}-*` }),
+  } as const
+  const login = 'security.protocol' in more ? undefined : await cluster.addApplication?.(application)
+  return { ...login?.clientProperties, ...workerProperties(cluster.bootstrap, more) }
+}
+
+export async function startTestWorker(
+  cluster: Target,
   { connectors = [], properties = {} }: TestWorkerOptions = {},
 ): Promise<Worker> {
   return startWorker({
-    config: readWorkerConfig(workerProperties(cluster.bootstrap, properties)).config,
+    config: readWorkerConfig(await propertiesFor(cluster, properties)).config,
     log: LOG,
     connectors,
   })
@@ -72,11 +94,11 @@ const PROGRAM = fileURLToPath(new URL('programs/worker.ts', import.meta.url))
 
 /** Resolves when the worker is ready. `started` gets its process before that, so that the test can end it in any case. */
 export async function startWorkerProcess(
-  cluster: Pick<TestCluster, 'bootstrap'>,
+  cluster: Target,
   properties: Readonly<Record<string, string>>,
   started: (child: ChildProcess) => void,
 ): Promise<WorkerProcess> {
-  const child = spawn(process.execPath, [PROGRAM, JSON.stringify(workerProperties(cluster.bootstrap, properties))], {
+  const child = spawn(process.execPath, [PROGRAM, JSON.stringify(await propertiesFor(cluster, properties))], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   started(child)

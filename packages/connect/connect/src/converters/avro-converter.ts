@@ -36,7 +36,9 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
   const newFormat = async (schema: Schema, topic: string): Promise<Format<unknown>> => {
     const avro = avroSchemaOf(schema)
     const chosen = await ids.chosen(ids.subject(topic, recordNameOf(avro)))
-    if (chosen === null) return registry.avro({ schema: avro as object, register, dates: false })
+    // The registry client takes a string for the text of a schema, but the name of a primitive type is a JSON string.
+    const own = typeof avro === 'string' ? JSON.stringify(avro) : (avro as object)
+    if (chosen === null) return registry.avro({ schema: own, register, dates: false })
     checkFields(schema, await schemaOf(chosen.id), avroFieldNames)
     return registry.avro({ id: chosen.id, dates: false })
   }

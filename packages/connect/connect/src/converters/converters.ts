@@ -1,3 +1,4 @@
+import type { RegistryConnection } from '@millrace/registry'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { ConfigProblem, Properties } from '../connector.ts'
 import { parseConfig } from '../settings/config-values.ts'
@@ -7,7 +8,7 @@ import { headerConverter } from './header-text.ts'
 import { JSON_CONFIG, JsonConverter } from './json-converter.ts'
 import { JSON_SCHEMA_CONFIG, JsonSchemaConverter } from './json-schema-converter.ts'
 import { PROTOBUF_CONFIG, ProtobufConverter } from './protobuf-converter.ts'
-import type { ConvertedKey } from './registry-link.ts'
+import { type ConvertedKey, REGISTRY_URL } from './registry-link.ts'
 import { bytesConverter, numberConverter, stringConverter } from './simple-converters.ts'
 
 export type ConvertedPart = 'key' | 'value' | 'header'
@@ -20,6 +21,7 @@ export interface ConverterClass {
   create(
     properties: Properties,
     part: ConvertedPart,
+    registry?: RegistryConnection,
   ): { readonly converter: Converter | null; readonly problems: readonly ConfigProblem[] }
 }
 
@@ -38,9 +40,12 @@ function withConfig<Keys extends ConfigKeys>(
   return {
     name,
     config,
-    create(properties, part) {
+    create(properties, part, registry) {
       const { values, problems } = parseConfig(config, properties)
-      return { converter: problems.length > 0 ? null : create(values, part === 'key' ? 'key' : 'value'), problems }
+      return {
+        converter: problems.length > 0 ? null : create({ ...values, registry }, part === 'key' ? 'key' : 'value'),
+        problems,
+      }
     },
   }
 }
@@ -71,25 +76,40 @@ export function converterNamed(name: string): ConverterClass | null {
   return CONVERTER_CLASSES.find((one) => one.name === name || one.name.endsWith(`.${name}`)) ?? null
 }
 
-/** The converter that `key.converter` and the settings after it describe. Those of the connector replace those of the worker altogether. */
+/** `key.converter` and the settings after it, without that prefix. Those of the connector replace those of the worker altogether. */
+export function converterSettings(
+  part: ConvertedPart,
+  connector: Properties,
+  worker: Properties,
+): { readonly name: string; readonly settings: Properties } {
+  const key = `${part}.converter`
+  const from = connector[key] === undefined ? worker : connector
+  const own = Object.entries(from).flatMap(([one, value]) =>
+    one.startsWith(`${key}.`) ? [[one.slice(key.length + 1), value] as const] : [],
+  )
+  const url = worker[REGISTRY_URL]
+  return {
+    name: from[key] ?? DEFAULTS[part],
+    settings: { ...(url !== undefined && { [REGISTRY_URL]: url }), ...Object.fromEntries(own) },
+  }
+}
+
+/** The converter that the settings describe. `registry` has what they inherit from the connection to the cluster. */
 export function converterOf(
   part: ConvertedPart,
   connector: Properties,
   worker: Properties,
+  registry?: RegistryConnection,
 ): { readonly converter: Converter | null; readonly problems: readonly ConfigProblem[] } {
   const key = `${part}.converter`
-  const from = connector[key] === undefined ? worker : connector
-  const name = from[key] ?? DEFAULTS[part]
+  const { name, settings } = converterSettings(part, connector, worker)
   const found = converterNamed(name)
   if (found === null)
     return {
       converter: null,
       problems: [{ key, message: `Invalid value ${name} for configuration ${key}: Class ${name} could not be found.` }],
     }
-  const own = Object.entries(from).flatMap(([one, value]) =>
-    one.startsWith(`${key}.`) ? [[one.slice(key.length + 1), value]] : [],
-  )
-  const { converter, problems } = found.create(Object.fromEntries(own) as Properties, part)
+  const { converter, problems } = found.create(settings, part, registry)
   return { converter, problems: problems.map((problem) => ({ ...problem, key: `${key}.${problem.key}` })) }
 }
 

@@ -1,4 +1,5 @@
 import {
+  type RegistryConnection,
   RegistryError,
   type Schema as RegisteredSchema,
   type SchemaRegistry,
@@ -8,6 +9,8 @@ import {
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
+
+export const REGISTRY_URL = 'schema.registry.url'
 
 /** The settings of all converters that keep their schemas in a schema registry. */
 export const REGISTRY_CONFIG = {
@@ -31,8 +34,8 @@ export const REGISTRY_CONFIG = {
   'basic.auth.credentials.source': {
     type: 'STRING',
     default: 'URL',
-    oneOf: ['URL', 'USER_INFO'],
-    doc: 'USER_INFO takes the username and password from basic.auth.user.info.',
+    oneOf: ['URL', 'USER_INFO', 'SASL_INHERIT'],
+    doc: 'USER_INFO takes the username and password from basic.auth.user.info, SASL_INHERIT from the login to the cluster.',
   },
   'basic.auth.user.info': {
     type: 'PASSWORD',
@@ -47,7 +50,7 @@ export const REGISTRY_CONFIG = {
   'bearer.auth.credentials.source': {
     type: 'STRING',
     default: null,
-    oneOf: ['STATIC_TOKEN'],
+    oneOf: ['STATIC_TOKEN', 'SASL_OAUTHBEARER_INHERIT'],
     doc: 'STATIC_TOKEN takes the token from bearer.auth.token.',
   },
   'bearer.auth.token': { type: 'PASSWORD', default: null, doc: 'A token for the registry.' },
@@ -55,7 +58,7 @@ export const REGISTRY_CONFIG = {
   'value.subject.name.strategy': strategy('values'),
 } as const satisfies ConfigKeys
 
-export type RegistrySettings = ConfigOf<typeof REGISTRY_CONFIG>
+export type RegistrySettings = ConfigOf<typeof REGISTRY_CONFIG> & { readonly registry?: RegistryConnection | undefined }
 
 function strategy(of: string) {
   return {
@@ -83,6 +86,7 @@ function registryOf(config: RegistrySettings, part: ConvertedKey): SchemaRegistr
   const [username = '', password = ''] = login.split(/:(.*)/s)
   const token = config['bearer.auth.token']
   return schemaRegistry({
+    ...config.registry,
     url: config['schema.registry.url'],
     subjectNameStrategy: strategyOf(config, part),
     ...(username !== '' && { auth: { username, password } }),

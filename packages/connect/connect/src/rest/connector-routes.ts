@@ -249,7 +249,7 @@ interface ConnectorState {
 /** The status of a connector and its tasks, with their errors. */
 async function statusOf(worker: RestWorker, name: string): Promise<ConnectorState> {
   const { configs, statuses } = worker
-  const [connector, stored] = [statuses.connector(name), configs.get(name)]
+  const [connector, stored] = [deniedStatus(worker) ?? statuses.connector(name), configs.get(name)]
   if (connector === null || stored === null) throw new RestError(404, `No status found for connector ${name}`)
   const tasks = stored.tasks.flatMap((_, id) => {
     const status = statuses.task(name, id)
@@ -258,7 +258,14 @@ async function statusOf(worker: RestWorker, name: string): Promise<ConnectorStat
   return { name, connector: shown(connector), tasks, type: await typeOf(worker, stored.config) }
 }
 
-function shown({ state, worker_id, trace, detail }: Status): PartState {
+/** While the worker is denied its group or its topics, the stored statuses are out of date. */
+function deniedStatus({ denials, secrets, url }: RestWorker): Omit<Status, 'generation'> | null {
+  const error = denials.current
+  if (error === null) return null
+  return { state: 'FAILED', worker_id: new URL(url).host, trace: secrets.hideIn(`${error.name}: ${error.message}`) }
+}
+
+function shown({ state, worker_id, trace, detail }: Omit<Status, 'generation'>): PartState {
   return { state, worker_id, ...(typeof trace === 'string' && { trace }), ...(detail !== undefined && { detail }) }
 }
 

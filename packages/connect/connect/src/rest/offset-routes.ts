@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { KafkaError, type NewOffset, type TopicPartition } from '@millrace/client'
+import { type Admin, KafkaError, type NewOffset, type TopicPartition } from '@millrace/client'
 import type { Connector } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
@@ -118,37 +118,44 @@ async function alterSource(
   await store.topic.write(store.recordsOf(name, positions))
 }
 
-async function sinkOffsets({ clients }: RestWorker, { name, config }: StoredConnector): Promise<readonly object[]> {
-  const committed = await clients.admin.admin.groups.offsets(groupOf(name, config))
+/** Acts on the consumer group of a sink, as the user of that connector. */
+async function withGroup<T>(
+  worker: RestWorker,
+  stored: StoredConnector,
+  use: (groups: Admin['groups'], group: string) => Promise<T>,
+): Promise<T> {
+  const properties = await worker.providers.resolve(stored.config)
+  await using connection = await worker.connections.open(await pluginOf(worker, stored), properties)
+  return await use(connection.clients.admin.admin.groups, groupOf(stored.name, properties))
+}
+
+async function sinkOffsets(worker: RestWorker, stored: StoredConnector): Promise<readonly object[]> {
+  const committed = await withGroup(worker, stored, (groups, group) => groups.offsets(group))
   return committed.map(({ topic, partition, offset }) => ({
     partition: { kafka_partition: partition, kafka_topic: topic },
     offset: { kafka_offset: offset },
   }))
 }
 
-async function alterSink(
-  { clients }: RestWorker,
-  { name, config }: StoredConnector,
-  given: readonly GivenOffset[],
-): Promise<void> {
-  const group = groupOf(name, config)
+async function alterSink(worker: RestWorker, stored: StoredConnector, given: readonly GivenOffset[]): Promise<void> {
   const places = given.map((one) => ({
     ...placeOf(one.partition),
     offset: one.offset === null ? null : offsetOf(one.offset),
   }))
   const changed = places.filter((one): one is NewOffset => one.offset !== null)
   const removed = places.filter(({ offset }) => offset === null).map(({ topic, partition }) => ({ topic, partition }))
-  try {
-    if (changed.length > 0) await clients.admin.admin.groups.alterOffsets(group, changed)
-    if (removed.length > 0) await clients.admin.admin.groups.deleteOffsets(group, removed)
-  } catch (error) {
-    throw withMembers(error, name)
-  }
+  await withGroup(worker, stored, async (groups, group) => {
+    if (changed.length > 0) await groups.alterOffsets(group, changed)
+    if (removed.length > 0) await groups.deleteOffsets(group, removed)
+  }).catch((error: unknown) => {
+    throw withMembers(error, stored.name)
+  })
 }
 
-async function resetSink({ clients }: RestWorker, { name, config }: StoredConnector): Promise<void> {
-  await clients.admin.admin.groups.delete(groupOf(name, config)).catch((error: unknown) => {
-    if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND)) throw withMembers(error, name)
+async function resetSink(worker: RestWorker, stored: StoredConnector): Promise<void> {
+  await withGroup(worker, stored, (groups, group) => groups.delete(group)).catch((error: unknown) => {
+    if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND))
+      throw withMembers(error, stored.name)
   })
 }
 

@@ -1,6 +1,8 @@
 import type { Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import type { Connections } from '../connections.ts'
 import type { Connector } from '../connector.ts'
+import type { WorkerDenials } from '../denials.ts'
 import type { ConfigProviders } from '../settings/config-providers.ts'
 import type { LogLevels } from '../settings/log-levels.ts'
 import type { Secrets } from '../settings/secrets.ts'
@@ -20,7 +22,8 @@ export interface RestWorker {
   /** For the cluster with the topics of the workers. */
   readonly client: Client
   /** For the topics and groups of connectors. */
-  readonly clients: { readonly admin: Client; readonly consumer: Client }
+  readonly connections: Connections
+  readonly denials: Pick<WorkerDenials, 'current'>
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly offsets: OffsetStore

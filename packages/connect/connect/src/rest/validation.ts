@@ -1,6 +1,8 @@
+import { MillraceError } from '@millrace/base'
 import type { ConfigKey, ConfigKeys } from '../config.ts'
 import type { ConfigProblem, Connector, Properties, SourceConnector } from '../connector.ts'
 import { converterOf } from '../converters/converters.ts'
+import { REGISTRY_URL } from '../converters/registry-link.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
 import { parseConfig } from '../settings/config-values.ts'
 import { aliases, transformChain } from '../transforms/chain.ts'
@@ -54,9 +56,10 @@ export async function validateConfig(
   const common = connector.kind === 'source' ? SOURCE_KEYS : SINK_KEYS
   const keys: ConfigKeys = { ...common, ...connector.config, ...partKeys(properties) }
   const problems = withoutRepetitions([
-    ...parseConfig(keys, properties).problems,
+    ...parseConfig(keys, { ...registryDefaults(worker), ...properties }).problems,
     ...problemsOfParts(worker, connector, properties),
   ])
+  if (problems.length === 0) problems.push(...(await connectionProblems(worker, connector, properties)))
   if (problems.length === 0) problems.push(...(await ownProblems(connector, properties)))
   const errors = Map.groupBy(problems, ({ key }) => key)
   const names = [...new Set([...Object.keys(keys), ...errors.keys()])]
@@ -136,13 +139,20 @@ function valueOf(
   }
 }
 
+/** A converter needs no registry URL if the worker has one. */
+function registryDefaults({ config }: RestWorker): Properties {
+  const url = config.properties[REGISTRY_URL]
+  if (url === undefined) return {}
+  return Object.fromEntries(['key', 'value', 'header'].map((part) => [`${part}.converter.${REGISTRY_URL}`, url]))
+}
+
 function problemsOfParts(worker: RestWorker, connector: Connector, properties: Properties): readonly ConfigProblem[] {
   const converters = (['key', 'value', 'header'] as const).flatMap(
     (part) => converterOf(part, properties, worker.config.properties).problems,
   )
   return [
     ...nameProblems(properties['name']),
-    ...overrideProblems(worker, properties),
+    ...worker.connections.problems(connector, properties),
     ...transformChain(properties).problems,
     ...converters,
     ...(connector.kind === 'sink' ? topicProblems(properties) : []),
@@ -203,6 +213,22 @@ function neither(key: string): ConfigProblem {
   return { key, message: 'Must configure one of topics or topics.regex' }
 }
 
+/** Security settings that cannot be honoured. The message of such an error begins with the key. */
+async function connectionProblems(
+  { connections }: RestWorker,
+  connector: Connector,
+  properties: Properties,
+): Promise<readonly ConfigProblem[]> {
+  try {
+    await using _ = await connections.open(connector, properties)
+    return []
+  } catch (error) {
+    if (!(error instanceof MillraceError)) throw error
+    const key = /^[\w.]+\w/.exec(error.message)?.[0] ?? 'connector.class'
+    return [{ key, message: error.fix ? `${error.message.replace(/\.$/, '')}. ${error.fix}` : error.message }]
+  }
+}
+
 /** The connector's own validation, for example that its database responds. */
 async function ownProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
   const { values } = parseConfig(connector.config, properties)
@@ -229,16 +255,4 @@ function transactionProblems(connector: SourceConnector, properties: Properties)
         'The connector does not support connector-defined transaction boundaries with the given configuration. Please reconfigure it to use a different transaction boundary definition.',
     })
   return problems
-}
-
-/** Workers can forbid connectors to override client settings. */
-function overrideProblems({ config }: RestWorker, properties: Properties): readonly ConfigProblem[] {
-  const policy = config['connector.client.config.override.policy']
-  // `Principal` allows only authentication settings, which the client does not have.
-  if (policy === 'All') return []
-  const keys = Object.keys(properties).filter((key) => /^(producer|consumer|admin)\.override\./.test(key))
-  return keys.map((key) => ({
-    key,
-    message: `The '${policy}' policy does not allow '${key}' to be overridden in the connector configuration.`,
-  }))
 }

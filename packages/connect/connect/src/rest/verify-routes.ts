@@ -29,14 +29,18 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     if (connector.verifier === undefined)
       throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not support it.`)
     const foreignTopics = await topicsOfOtherSources(worker, name)
-    if (running >= MAX_AT_ONCE)
+    const connection = await worker.connections.open(connector, properties)
+    if (running >= MAX_AT_ONCE) {
+      await connection[Symbol.asyncDispose]()
       throw new RestError(409, `This worker is running ${MAX_AT_ONCE} verifications. Retry when one completes.`)
+    }
     const rest = (): string | null => {
       const target = worker.configs.get(name)?.target ?? 'DELETED'
       return target === 'STARTED' ? null : target.toLowerCase()
     }
     const isReconfigured = (): boolean => !isDeepStrictEqual(worker.configs.get(name)?.config ?? config, config)
-    const session = new Session({ clients: worker.clients, signal: ending.signal, timeoutMs, rest, isReconfigured })
+    const { clients, registries } = connection
+    const session = new Session({ clients, signal: ending.signal, timeoutMs, rest, isReconfigured })
     const answer = new PassThrough()
     const lineOf = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
     // Keys are data of the user, and may look like a password by chance.
@@ -51,7 +55,17 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     } = worker
     running++
     tell()
-    void verify(connector, { name, properties, workerProperties, offsets, foreignTopics, session, log, repairs })
+    void verify(connector, {
+      name,
+      properties,
+      workerProperties,
+      registries,
+      offsets,
+      foreignTopics,
+      session,
+      log,
+      repairs,
+    })
       .then((report): VerifyLine => ({ report }))
       .catch((error: unknown): VerifyLine => ({ error: error instanceof Error ? error.message : String(error) }))
       .then((line) => {
@@ -60,6 +74,7 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
         const result = 'report' in line ? line.report.result : ending.signal.aborted ? 'canceled' : 'failed'
         log.info({ result, ...session.counts }, 'verification ended')
         answer.end(lineOf(line))
+        return connection[Symbol.asyncDispose]()
       })
     return reply.type('application/x-ndjson').send(answer)
   })

@@ -1,5 +1,6 @@
 import type { GroupConsumerOptions, ProducerOptions } from '@millrace/client'
 import type { Properties } from '../connector.ts'
+import { isSecurityKey } from './client-security.ts'
 
 type Read = (text: string) => unknown
 
@@ -61,7 +62,7 @@ export function withoutOption(connector: Properties): readonly string[] {
   }
   return Object.keys(connector).filter((key) => {
     const [, client, name = ''] = /^(producer|consumer|admin)\.override\.(.+)$/.exec(key) ?? []
-    return client !== undefined && known[client]?.includes(name) !== true
+    return client !== undefined && known[client]?.includes(name) !== true && !isSecurityKey(name)
   })
 }
 

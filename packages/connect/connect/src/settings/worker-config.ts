@@ -1,6 +1,8 @@
 import { MillraceError, nearestName } from '@millrace/base'
+import type { ConnectionOptions } from '@millrace/client'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { Properties } from '../connector.ts'
+import { isSecurityKey, misplacedSecurity } from './client-security.ts'
 import { validConfig } from './config-values.ts'
 import { SECRETS } from './secrets.ts'
 
@@ -225,6 +227,8 @@ export const WORKER_CONFIG = {
 export interface WorkerConfig extends ConfigOf<typeof WORKER_CONFIG> {
   /** Everything that was given, for converters, clients and config providers. */
   readonly properties: Properties
+  /** Null if the properties say how to connect. */
+  readonly connection: ConnectionOptions | null
 }
 
 /** Settings of converters, clients and others that take any name after the prefix. */
@@ -241,9 +245,10 @@ const PREFIXES = [
   'status.storage.',
   'response.http.headers.',
   'admin.listeners.',
+  'schema.registry.',
+  'basic.auth.',
+  'bearer.auth.',
 ]
-/** How the worker connects to the brokers, which is checked when it starts. */
-const SECURITY = /^(security\.protocol$|ssl\.|sasl\.)/
 /** The REST API does not support these; extensions perform authentication. A worker must not be less secure than its configuration specifies. */
 const REST_SECURITY = /^((admin\.)?listeners\.https\.|rest\.extension\.classes$)/
 
@@ -264,8 +269,11 @@ export interface ReadWorkerConfig {
   readonly unknown: readonly string[]
 }
 
-/** Reads the settings of a worker. Throws `MillraceError` CONFIG_INVALID for invalid ones. */
-export function readWorkerConfig(properties: Properties): ReadWorkerConfig {
+/** Reads the settings of a worker. `connection` replaces `bootstrap.servers` and the security settings. Throws `MillraceError` CONFIG_INVALID for invalid ones. */
+export function readWorkerConfig(
+  properties: Properties,
+  connection: ConnectionOptions | null = null,
+): ReadWorkerConfig {
   const secured = Object.keys(properties).filter((key) => REST_SECURITY.test(key) && properties[key] !== '')
   if (secured.length > 0)
     throw new MillraceError(
@@ -282,27 +290,36 @@ export function readWorkerConfig(properties: Properties): ReadWorkerConfig {
     const problem = SECRETS.hideIn((error as Error).message)
     throw new MillraceError('CONFIG_INVALID', problem, { fix: 'Correct the settings of the worker.' })
   }
-  if (values['rest.users'].length > 0 && !/^SASL_/i.test(properties['security.protocol'] ?? ''))
-    throw new MillraceError(
-      'CONFIG_INVALID',
-      'rest.users needs a cluster with SASL authentication, and a worker that uses it.',
-      {
-        fix: 'Set security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
-      },
-    )
+  checkConnection(properties, connection, values['rest.users'])
   const keys = Object.keys(properties)
   const known: ConfigKeys = WORKER_CONFIG
   return {
-    config: { ...values, properties },
+    config: { ...values, properties, connection },
     withoutEffect: keys.filter((key) => known[key]?.ignored === true),
     unknown: keys.filter(
-      (key) => known[key] === undefined && !PREFIXES.some((prefix) => key.startsWith(prefix)) && !SECURITY.test(key),
+      (key) => known[key] === undefined && !PREFIXES.some((prefix) => key.startsWith(prefix)) && !isSecurityKey(key),
     ),
   }
 }
 
+function checkConnection(properties: Properties, connection: ConnectionOptions | null, users: readonly string[]): void {
+  const twice = Object.keys(properties).find((key) => key === 'bootstrap.servers' || isSecurityKey(key))
+  if (connection !== null && twice !== undefined)
+    throw new MillraceError('CONFIG_INVALID', `The worker has both connection options and the setting ${twice}.`, {
+      fix: 'Specify the connection in one of them.',
+    })
+  if (users.length > 0 && !connection?.sasl && !/^SASL_/i.test(properties['security.protocol'] ?? ''))
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      'rest.users needs a cluster with SASL authentication, and a worker that uses it.',
+      { fix: 'Set security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.' },
+    )
+}
+
 /** A misspelled setting has no effect. If it was meant to restrict the worker, the worker would be less secure than intended. */
 function checkSpelling(properties: Properties): void {
+  const misplaced = misplacedSecurity(Object.keys(properties), '')
+  if (misplaced !== null) throw new MillraceError('CONFIG_INVALID', misplaced.message)
   const known = Object.keys(WORKER_CONFIG)
   for (const key of Object.keys(properties)) {
     const nearest = known.includes(key) ? null : nearestName(key, known, 2)

@@ -1,3 +1,4 @@
+import { isAccessError } from '@millrace/client'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { parseExactly } from '../converters/json-text.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
@@ -34,7 +35,10 @@ export class OffsetStore {
       before = await this.endAbandoned(before)
     }
     const timer = setInterval(() => {
-      look().catch((error: unknown) => this.parts.log.info({ error }, 'cannot abort open offset transactions'))
+      look().catch((error: unknown) => {
+        if (isAccessError(error)) this.parts.denials.report(error as Error)
+        else this.parts.log.info({ error }, 'cannot abort open offset transactions')
+      })
     }, ABANDONED_MS)
     try {
       await this.topic.readToEnd()
@@ -53,6 +57,11 @@ export class OffsetStore {
       open.map((one) => [`${one.partition} ${one.producerId} ${one.firstOffset}`, one.transactionalId]),
     )
     const ids = new Set([...named].flatMap(([name, id]) => (id !== null && before.has(name) ? [id] : [])))
+    if ([...named].some(([name, id]) => id === null && before.has(name)))
+      this.parts.log.warn(
+        { topic, fix: "millrace acl add --for connector --user WORKER --group GROUP --transactional-id 'GROUP-*'" },
+        "waiting for the timeout of an open transaction, because the worker's user may not see its transactional ID",
+      )
     if (ids.size > 0) {
       this.parts.log.warn({ transactionalIds: [...ids] }, 'aborting transactions that a lost worker has left open')
       await admin.transactions.fenceProducers([...ids])

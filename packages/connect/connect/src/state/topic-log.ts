@@ -1,6 +1,8 @@
-import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
-import { type Client, type Consumer, KafkaError, type Producer } from '@millrace/client'
+import { type Logger, MillraceError } from '@millrace/base'
+import { type Client, type Consumer, isAccessError, type Producer } from '@millrace/client'
+import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
+import { ensureTopic } from '../topics.ts'
 
 export interface TopicLogSettings {
   readonly topic: string
@@ -17,6 +19,7 @@ export interface TopicLogParts {
   readonly client: Client
   readonly producer: Producer
   readonly log: Logger
+  readonly denials: WorkerDenials
   /** Called for each record, in order per partition. It must not throw. */
   readonly apply: (record: StoredRecord) => void
 }
@@ -45,7 +48,7 @@ export class TopicLog {
   /** The records that were applied before they were read, by key. */
   private readonly ahead = new Map<string, StoredRecord>()
   private consumer: Consumer | null = null
-  private waiting: (() => void)[] = []
+  private waiting: PromiseWithResolvers<void>[] = []
   private reading: Promise<void> = Promise.resolve()
   /** The end offset lookup in progress, and the next one. All callers that arrive during a lookup share the next one. */
   private search: Promise<void> = Promise.resolve()
@@ -105,19 +108,14 @@ export class TopicLog {
 
   private async create(): Promise<void> {
     const { topic: name, partitions, replicationFactor, configs } = this.settings
-    const { admin } = this.parts.client
-    const known = await admin.describeTopic(name).catch(nullIfUnknown)
-    if (known !== null) return this.checkPartitions(known.partitions.length)
     const topic = {
       name,
       configs: { ...configs, 'cleanup.policy': 'compact' },
       ...(partitions > 0 && { partitions }),
       ...(replicationFactor > 0 && { replicationFactor }),
     }
-    await admin.createTopic(topic).catch((error: unknown) => {
-      // Another worker has just created it.
-      if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
-    })
+    const existing = await ensureTopic(this.parts.client.admin, topic)
+    if (existing !== null) this.checkPartitions(existing)
   }
 
   private checkPartitions(count: number): void {
@@ -151,10 +149,20 @@ export class TopicLog {
         await this.readOn()
       } catch (error) {
         if (signal.aborted) return
-        this.parts.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
-        await pause(RETRY_MS, { signal })
+        await pause(this.readFailed(error), { signal })
       }
     }
+  }
+
+  /** Returns the backoff. Callers that wait for records get a denial, because it may last forever. */
+  private readFailed(error: unknown): number {
+    if (!isAccessError(error)) {
+      this.parts.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
+      return RETRY_MS
+    }
+    this.parts.denials.report(error as Error)
+    for (const { reject } of this.waiting.splice(0)) reject(error)
+    return DENIED_RETRY_MS
   }
 
   private async readOn(): Promise<void> {
@@ -187,14 +195,13 @@ export class TopicLog {
   private async reached(partition: number, offset: number): Promise<void> {
     while ((this.positions.get(partition) ?? 0) < offset) {
       if (this.closing.signal.aborted) throw new MillraceError('REQUEST_REFUSED', 'The worker was stopped.')
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.waiting.push(resolve)
+      const waiter = Promise.withResolvers<void>()
+      this.waiting.push(waiter)
       // Partitions may have been added to the topic: then reading restarts, with all of them.
       if (this.consumer?.position.some((one) => one.partition === partition) === false) this.consumer.close()
       // The consumer passes a transaction marker without returning a record.
       const timer = setTimeout(() => this.look(), LOOK_MS)
-      await promise
-      clearTimeout(timer)
+      await waiter.promise.finally(() => clearTimeout(timer))
     }
   }
 
@@ -205,15 +212,10 @@ export class TopicLog {
   }
 
   private wake(): void {
-    for (const resolve of this.waiting.splice(0)) resolve()
+    for (const { resolve } of this.waiting.splice(0)) resolve()
   }
 }
 
 function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
-}
-
-function nullIfUnknown(error: unknown): null {
-  if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
-  throw error
 }

@@ -2,6 +2,7 @@ import type { ConfigOf } from '../config.ts'
 import type { Properties } from '../connector.ts'
 import type { Converter } from '../converters/converter.ts'
 import { converterOf } from '../converters/converters.ts'
+import type { Registries } from '../converters/registry-connection.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
 import { transformChain } from '../transforms/chain.ts'
 import type { Transform } from '../transforms/transformation.ts'
@@ -23,11 +24,15 @@ export interface ConversionParts {
 export function conversionParts(
   parts: ErrorParts,
   settings: ConfigOf<typeof COMMON_KEYS>,
-  { properties, worker }: { readonly properties: Properties; readonly worker: Properties },
+  {
+    properties,
+    worker,
+    registries,
+  }: { readonly properties: Properties; readonly worker: Properties; readonly registries: Registries },
 ): ConversionParts {
   const { transforms, problems } = transformChain(properties)
   const [key, value, header] = (['key', 'value', 'header'] as const).map((part) =>
-    converterOf(part, properties, worker),
+    converterOf(part, properties, worker, registries[part]),
   )
   const all = [...problems, ...[key, value, header].flatMap((one) => one?.problems ?? [])]
   if (!key?.converter || !value?.converter || !header?.converter || all.length > 0)

@@ -1,7 +1,15 @@
 import { ErrorCode } from '@millrace/base'
-import { type Client, type ConsumedRecord, KafkaError, type Producer, type RecordHeader } from '@millrace/client'
+import {
+  type Client,
+  type ConsumedRecord,
+  isAccessError,
+  KafkaError,
+  type Producer,
+  type RecordHeader,
+} from '@millrace/client'
 import type { SinkSettings } from '../settings/common-keys.ts'
 import type { Secrets } from '../settings/secrets.ts'
+import { ensureTopic } from '../topics.ts'
 import { StageError } from './error-handling.ts'
 
 export interface DeadLetterParts {
@@ -38,8 +46,11 @@ export class DeadLetters {
     this.open.add(writing)
     try {
       await writing
-    } finally {
       this.open.delete(writing)
+    } catch (problem) {
+      // A denied write stays, so that `flush` rejects even if the connector has caught this error.
+      if (!isAccessError(problem)) this.open.delete(writing)
+      throw problem
     }
   }
 
@@ -92,13 +103,6 @@ export class DeadLetters {
   private async create(): Promise<void> {
     const { admin } = this.parts.client
     const replicationFactor = this.parts.settings['errors.deadletterqueue.topic.replication.factor']
-    const known = await admin.describeTopic(this.topic).catch((error: unknown) => {
-      if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
-      throw error
-    })
-    if (known !== null) return
-    await admin.createTopic({ name: this.topic, partitions: 1, replicationFactor }).catch((error: unknown) => {
-      if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
-    })
+    await ensureTopic(admin, { name: this.topic, partitions: 1, replicationFactor })
   }
 }

@@ -1,5 +1,7 @@
 import { isRetriable, type Logger } from '@millrace/base'
+import { isAccessError } from '@millrace/client'
 import type { ConfigOf } from '../config.ts'
+import { isTransient } from '../denials.ts'
 import { pause } from '../pause.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
 import { backoffAfter } from './retry.ts'
@@ -77,7 +79,7 @@ export class ErrorHandling {
     const { 'errors.retry.timeout': timeoutMs, 'errors.retry.delay.max.ms': delayMaxMs } = this.settings
     const deadline = timeoutMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + timeoutMs
     let error = first
-    for (let failures = 0; isRetriable(error); failures++) {
+    for (let failures = 0; isTransient(error); failures++) {
       if (this.parts.signal.aborted)
         throw new InterruptedError(`the task stopped after an error: ${(error as Error).message}`, { cause: error })
       const backoffMs = backoffAfter(failures, delayMaxMs)
@@ -92,9 +94,9 @@ export class ErrorHandling {
     throw error
   }
 
-  /** A record cannot be handled: throws the error unless such records are skipped. `where` names the record. */
+  /** A record cannot be handled: throws the error unless such records are skipped, and always a denial. `where` names the record. */
   giveUp(error: unknown, where: object, record: unknown): void {
-    if (error instanceof InterruptedError) throw error
+    if (error instanceof InterruptedError || isAccessError(error)) throw error
     const { counts, log } = this.parts
     counts.failed++
     const details = this.settings['errors.log.include.messages'] ? { record } : {}
@@ -109,9 +111,12 @@ export function staged<T>(stage: Stage, of: string, step: () => T): T {
   try {
     const result = step()
     if (!(result instanceof Promise)) return result
-    return result.catch((error: unknown) => {
+    const named = result.catch((error: unknown) => {
       throw new StageError(stage, of, error)
-    }) as T
+    })
+    // If a later step of the record throws synchronously, nobody awaits this one, and its rejection would end the process.
+    named.catch(() => undefined)
+    return named as T
   } catch (error) {
     throw new StageError(stage, of, error)
   }

@@ -1,4 +1,5 @@
-import { jitteredBackoff, isRetriable } from '@millrace/base'
+import { jitteredBackoff } from '@millrace/base'
+import { isTransient } from '../denials.ts'
 import { pause } from '../pause.ts'
 
 const INITIAL_BACKOFF_MS = 100
@@ -18,14 +19,14 @@ export function backoffAfter(failures: number, max = MAX_BACKOFF_MS): number {
   return jitteredBackoff({ first: INITIAL_BACKOFF_MS, max }, failures, Math.random)
 }
 
-/** Retries a step with exponential backoff while it throws errors whose `retriable` is true. */
+/** Retries a step with exponential backoff while it throws errors whose `retriable` is true, except denials. */
 export async function withRetries<T>(step: () => Promise<T> | T, { signal, failed, change }: Retrying): Promise<T> {
   for (let failures = 0; ; failures++) {
     const changed = change?.()
     try {
       return await step()
     } catch (error) {
-      if (signal.aborted || !isRetriable(error)) throw error
+      if (signal.aborted || !isTransient(error)) throw error
       const backoffMs = backoffAfter(failures)
       failed(error as Error, backoffMs)
       const early = changed === undefined ? signal : AbortSignal.any([signal, changed])

@@ -3,6 +3,7 @@ import {
   type ConsumedRecord,
   type GroupConsumer,
   type GroupConsumerOptions,
+  isAccessError,
   KafkaError,
   type RebalanceEvent,
 } from '@millrace/client'
@@ -148,6 +149,7 @@ export class SinkLoop<Config> {
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
       this.delivery.committed(offsets.filter((one) => !isReplaced(placeKey(one))))
     } catch (error) {
+      if (isAccessError(error)) this.fail(error)
       // The group is rebalancing, or its coordinator is unavailable. What is not committed by then is read again.
       this.parts.context.log.warn({ error }, 'offsets cannot be committed now')
     }

@@ -1,4 +1,4 @@
-import type { Client } from '@millrace/client'
+import { type Client, isAccessError } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { Wait } from '../verifier.ts'
 import type { VerifyProgress } from './report.ts'
@@ -69,9 +69,10 @@ export class Session {
     return null
   }
 
-  /** The message of an error that concerns one table. Throws if the verification has ended. */
+  /** The message of an error that concerns one table. Throws if the verification has ended, and for a denial. */
   reasonOf(error: unknown): string {
     this.signal.throwIfAborted()
+    if (isAccessError(error)) throw error
     return error instanceof Error ? error.message : String(error)
   }
 }

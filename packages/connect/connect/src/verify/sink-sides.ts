@@ -12,6 +12,8 @@ export interface SinkParts {
   readonly verifier: SinkVerifier
   readonly conversion: ConversionParts
   readonly group: string
+  /** Empty if the connector has a pattern. */
+  readonly topics: readonly string[]
   readonly reads: (topic: string) => boolean
 }
 
@@ -32,7 +34,7 @@ export class SinkSides implements Sides {
   constructor(session: Session, parts: SinkParts) {
     this.session = session
     this.parts = parts
-    this.topics = new Topics(session, parts.reads)
+    this.topics = new Topics(session, parts.reads, () => parts.topics)
   }
 
   tables(): readonly string[] {

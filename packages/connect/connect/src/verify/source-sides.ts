@@ -38,7 +38,11 @@ export class SourceSides implements Sides {
   private constructor(session: Session, verifier: SourceVerifier) {
     this.session = session
     this.verifier = verifier
-    this.topics = new Topics(session, (topic) => this.byTopic.has(topic))
+    this.topics = new Topics(
+      session,
+      (topic) => this.byTopic.has(topic),
+      () => this.byTopic.keys(),
+    )
   }
 
   static async of(session: Session, parts: SourceParts): Promise<SourceSides> {

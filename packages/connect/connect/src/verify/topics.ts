@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Client, ConsumedRecord } from '@millrace/client'
+import { denialFor } from '../topics.ts'
 import type { RecordPlace } from './key-history.ts'
 import type { Session } from './session.ts'
 
@@ -18,9 +19,12 @@ export class Topics {
   private readonly session: Session
   private readonly client: Client
   private readonly isWanted: (topic: string) => boolean
+  private readonly named: () => Iterable<string>
   private readonly streams = new Map<string, Stream>()
 
-  constructor(session: Session, isWanted: (topic: string) => boolean) {
+  /** `named` returns the wanted topics whose names are known. */
+  constructor(session: Session, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
+    this.named = named
     this.session = session
     this.client = session.clients.consumer
     this.isWanted = isWanted
@@ -63,6 +67,12 @@ export class Topics {
   private async unread() {
     const { admin } = this.session.clients.admin
     const topics = (await admin.listTopics()).filter(({ name }) => this.isWanted(name))
+    // A topic that is hidden from the user would look empty, and all its rows missing.
+    const listed = new Set(topics.map(({ name }) => name))
+    for (const topic of this.named()) {
+      const denial = listed.has(topic) ? null : await denialFor(admin, topic)
+      if (denial !== null) throw denial.needing('read')
+    }
     const assign = []
     for (const { name: topic, topicId, partitions } of topics)
       for (const partition of partitions.keys()) {

@@ -4,6 +4,7 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { groupOf } from '../settings/client-options.ts'
 import { COMMON_KEYS, SINK_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
+import type { Registries } from '../converters/registry-connection.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import { type ConversionParts, conversionParts } from '../tasks/conversion-parts.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
@@ -20,6 +21,7 @@ export interface VerificationParts {
   /** With the secrets in place of their references. */
   readonly properties: Properties
   readonly workerProperties: Properties
+  readonly registries: Registries
   readonly offsets: OffsetStore
   readonly foreignTopics: SourceParts['foreignTopics']
   readonly session: Session
@@ -77,7 +79,7 @@ async function ofSink(connector: SinkConnector, parts: VerificationParts): Promi
   const pattern = regex === '' ? null : javaRegex(regex, 'topics.regex')
   const reads = (topic: string): boolean => pattern?.test(topic) ?? topics.includes(topic)
   const group = groupOf(name, properties)
-  const sides = new SinkSides(session, { verifier, conversion: conversionOf(parts), group, reads })
+  const sides = new SinkSides(session, { verifier, conversion: conversionOf(parts), group, topics, reads })
   const comparison = stack.adopt(new Comparison(sides, ON_DISK), (one) => one.close())
   await comparison.run()
   const tables = comparison.report()
@@ -103,9 +105,15 @@ async function opened<Verifier extends { close(): Promise<void> }>(
   return verifier
 }
 
-function conversionOf({ properties, workerProperties: worker, session, log }: VerificationParts): ConversionParts {
+function conversionOf({
+  properties,
+  workerProperties: worker,
+  registries,
+  session,
+  log,
+}: VerificationParts): ConversionParts {
   const parts = { log, signal: session.signal, counts: { failed: 0, skipped: 0 } }
-  return conversionParts(parts, validConfig(COMMON_KEYS, properties), { properties, worker })
+  return conversionParts(parts, validConfig(COMMON_KEYS, properties), { properties, worker, registries })
 }
 
 function contextOf(connector: Connector, parts: VerificationParts): SourceContext<ConfigOf<ConfigKeys>> {

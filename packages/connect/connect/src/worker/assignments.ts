@@ -1,6 +1,15 @@
 import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
-import { type Client, KafkaError, type WorkGroup, type WorkGroupMember, type WorkPart } from '@millrace/client'
+import {
+  type Client,
+  isAccessError,
+  KafkaError,
+  type WorkGroup,
+  type WorkGroupMember,
+  type WorkPart,
+} from '@millrace/client'
 import type { Properties } from '../connector.ts'
+import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
+import { pause } from '../pause.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore } from '../state/config-store.ts'
 import type { TaskRunner } from './task-runner.ts'
@@ -18,6 +27,7 @@ export interface AssignmentParts {
   readonly config: WorkerConfig
   readonly configs: ConfigStore
   readonly log: Logger
+  readonly denials: WorkerDenials
   /** The advertised URL of this worker. */
   readonly url: string
   readonly runnerOf: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
@@ -41,7 +51,8 @@ interface OwnTask {
 export class Assignments {
   generation = 0
   private readonly parts: AssignmentParts
-  private readonly group: WorkGroup
+  private readonly closing = new AbortController()
+  private group: WorkGroup
   private readonly own = new Map<string, OwnTask>()
   /** Tasks that were revoked and have not stopped yet. */
   private readonly ending = new Map<string, Promise<void>>()
@@ -54,8 +65,12 @@ export class Assignments {
 
   constructor(parts: AssignmentParts) {
     this.parts = parts
-    const { client, config, configs } = parts
-    this.group = client.workGroup({
+    this.group = this.createGroup()
+  }
+
+  private createGroup(): WorkGroup {
+    const { client, config, configs, url } = this.parts
+    return client.workGroup({
       group: config['group.id'],
       protocolType: 'connect',
       sessionTimeoutMs: config['session.timeout.ms'],
@@ -64,10 +79,30 @@ export class Assignments {
       start: (tasks) => this.take(tasks),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.giveUp(task)))),
       drop: (tasks) => tasks.forEach((task) => void this.giveUp(task)),
-      memberData: () => JSON.stringify({ url: parts.url, seen: this.seen } satisfies MemberData),
+      memberData: () => JSON.stringify({ url, seen: this.seen } satisfies MemberData),
       onAssigned: (members, { memberId, generation }) => this.assigned(members, { memberId, generation }),
-      onFailed: (error) => parts.failed(isOtherKind(error) ? otherKind(config['group.id'], error) : error),
+      onFailed: (error) => this.groupFailed(error),
     })
+  }
+
+  /** A worker that is denied its group when it starts does not start. One that has been a member keeps serving statuses, and joins again after the grant. */
+  private groupFailed(error: Error): void {
+    const { config, denials, failed } = this.parts
+    if (!isAccessError(error) || this.generation === 0)
+      return failed(isOtherKind(error) ? otherKind(config['group.id'], error) : error)
+    denials.report(error)
+    void this.rejoin(this.group)
+  }
+
+  private async rejoin(failed: WorkGroup): Promise<void> {
+    const { signal } = this.closing
+    if (this.members.length > 0) this.assigned([], { memberId: '', generation: -1 })
+    await failed.close()
+    await pause(DENIED_RETRY_MS, { signal })
+    if (signal.aborted || this.group !== failed) return
+    this.group = this.createGroup()
+    this.shared = null
+    await this.refresh()
   }
 
   get isLeader(): boolean {
@@ -115,6 +150,7 @@ export class Assignments {
   }
 
   close(): Promise<void> {
+    this.closing.abort()
     return this.group.close()
   }
 

@@ -1,5 +1,8 @@
 import type { Logger } from '@millrace/base'
+import { isAccessError } from '@millrace/client'
+import type { Connections } from '../connections.ts'
 import type { Connector, Properties } from '../connector.ts'
+import { DENIED_BACKOFF_MAX_MS, type WorkerDenials } from '../denials.ts'
 import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
 import type { ConfigProviders } from '../settings/config-providers.ts'
 import type { Secrets } from '../settings/secrets.ts'
@@ -8,12 +11,11 @@ import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
-import type { ConnectorClients } from './connections.ts'
 import { classOf, type Plugins } from '../plugins.ts'
 import { traceOf } from './task-runner.ts'
 
 export interface PlannerParts {
-  readonly clients: ConnectorClients
+  readonly connections: Connections
   readonly config: WorkerConfig
   readonly configs: ConfigStore
   readonly statuses: StatusStore
@@ -21,6 +23,7 @@ export interface PlannerParts {
   readonly providers: ConfigProviders
   readonly secrets: Secrets
   readonly log: Logger
+  readonly denials: WorkerDenials
   /** Who reports, and in which generation of the group. */
   readonly reporter: () => Pick<Status, 'worker_id' | 'generation'>
   /** See `Assignments.everyoneHasSeen`. */
@@ -96,7 +99,8 @@ export class Planner {
       await this.report(name, { state: stored.target === 'STARTED' ? 'RUNNING' : stored.target })
     } catch (error) {
       if (signal.aborted) return
-      const backoffMs = backoffAfter(plan.failures++ + 3, MAX_RETRY_BACKOFF_MS)
+      const maxMs = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : MAX_RETRY_BACKOFF_MS
+      const backoffMs = backoffAfter(plan.failures++ + 3, maxMs)
       this.parts.log.error({ connector: name, error, retryInMs: Math.round(backoffMs) }, 'connector failed')
       plan.retry = setTimeout(() => this.changed(name), backoffMs).unref()
       await this.report(name, { state: 'FAILED', trace: traceOf(error) }).catch(() => undefined)
@@ -115,7 +119,7 @@ export class Planner {
     }))
     if (!(await this.isCurrent(stored, signal)) || JSON.stringify(configs) === JSON.stringify(tasks)) return
     if (tasks.length > configs.length) {
-      await this.fenceTasks(connector, name, tasks.length)
+      await this.fenceTasks(connector, stored, properties)
       if (!(await this.isCurrent(stored, signal))) return
     }
     await this.parts.configs.putTasks(name, configs)
@@ -139,24 +143,33 @@ export class Planner {
   }
 
   /** When there are fewer tasks than before, a lost worker may still run one that has no successor. This fences all of them. */
-  private async fenceTasks(connector: Connector, name: string, count: number): Promise<void> {
-    const { clients, config, configs, everyoneHasSeen } = this.parts
+  private async fenceTasks(
+    connector: Connector,
+    { name, tasks }: StoredConnector,
+    properties: Properties,
+  ): Promise<void> {
+    const { connections, config, configs, everyoneHasSeen } = this.parts
     if (connector.kind !== 'source' || config['exactly.once.source.support'] !== 'enabled') return
     await configs.putTasks(name, [])
     await everyoneHasSeen((configs.get(name)?.committedAt ?? 0) + 1)
-    for (let task = 0; task < count; task++) {
-      await using producer = clients.producer.producer({ transactionalId: `${config['group.id']}-${name}-${task}` })
+    await using connection = await connections.open(connector, properties)
+    for (const task of tasks.keys()) {
+      await using producer = connection.clients.producer.producer({
+        transactionalId: `${config['group.id']}-${name}-${task}`,
+      })
       await producer.transaction(() => undefined)
     }
-    await configs.putFencing(name, count)
+    await configs.putFencing(name, tasks.length)
   }
 
   private async report(name: string, status: Pick<Status, 'state' | 'trace'>): Promise<void> {
-    const { statuses, reporter, secrets } = this.parts
-    const known = statuses.connector(name)
+    const { statuses, reporter, secrets, denials, configs } = this.parts
     const next = { ...secrets.hideInStatus(status), ...reporter() }
-    if (known?.state === next.state && known.trace === next.trace && known.worker_id === next.worker_id) return
-    await statuses.putConnector(name, next)
+    await denials.write(`connector ${name}`, async () => {
+      const known = statuses.connector(name)
+      if (known?.state === next.state && known.trace === next.trace && known.worker_id === next.worker_id) return
+      if (configs.get(name) !== null) await statuses.putConnector(name, next)
+    })
   }
 }
 

@@ -5,21 +5,23 @@ import { SINK_KEYS, type SinkSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { conversionParts } from '../tasks/conversion-parts.ts'
 import { DeadLetters } from '../tasks/dead-letters.ts'
+import { watchHiddenTopics } from '../tasks/hidden-topics.ts'
 import { SinkConversion } from '../tasks/sink-conversion.ts'
 import { SinkLoop, type SinkReading } from '../tasks/sink-loop.ts'
+import { denialFor } from '../topics.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
-import type { TaskResources, TaskRunParts } from './task-context.ts'
+import type { RunResources, TaskRunParts } from './task-context.ts'
 
 const MAX_PREFETCH_BYTES = 32 << 20
 
 /** A run of a sink task: from its topics to the task. */
 export class SinkRun<Keys extends ConfigKeys> {
   private readonly parts: TaskRunParts
-  private readonly resources: TaskResources
+  private readonly resources: RunResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SinkSettings
 
-  constructor(parts: TaskRunParts, resources: TaskResources, context: TaskContext<ConfigOf<Keys>>) {
+  constructor(parts: TaskRunParts, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
     this.parts = parts
     this.resources = resources
     this.context = context
@@ -29,10 +31,15 @@ export class SinkRun<Keys extends ConfigKeys> {
   async run(connector: SinkConnector<Keys>): Promise<void> {
     const { connector: name, task, ending, counts, log, started, usedTopic } = this.parts
     const { signal } = ending
-    const { clients, config, secrets } = this.resources
+    const { clients, config, registries, secrets } = this.resources
     const { context, settings } = this
     const { properties } = context
-    const conversion = conversionParts({ log, signal, counts }, settings, { properties, worker: config.properties })
+    await this.checkTopics()
+    const conversion = conversionParts({ log, signal, counts }, settings, {
+      properties,
+      worker: config.properties,
+      registries,
+    })
     const producer = clients.producer.producer(producerOptions(config.properties, properties))
     const deadLetters = new DeadLetters({ connector: name, task, client: clients.admin, producer, settings, secrets })
     const loop = new SinkLoop({
@@ -50,11 +57,35 @@ export class SinkRun<Keys extends ConfigKeys> {
       started,
       stored: (records) => void (counts.records += records),
     })
+    this.watchPattern()
     try {
       await loop.run()
     } finally {
       await producer.close()
     }
+  }
+
+  /** To a consumer group, a topic that the user may not describe looks like one that does not exist yet. */
+  private async checkTopics(): Promise<void> {
+    const { admin } = this.resources.clients.consumer
+    for (const topic of this.settings.topics) {
+      // The consumer itself reports an invalid name, and waits for a cluster that does not respond.
+      const denial = await denialFor(admin, topic, this.parts.ending.signal).catch(() => null)
+      if (denial !== null) throw denial.needing('read')
+    }
+  }
+
+  private watchPattern(): void {
+    const { clients, config, statuses } = this.resources
+    const [pattern] = topicsOf(this.settings)
+    if (!(pattern instanceof RegExp)) return
+    void watchHiddenTopics({
+      admin: clients.consumer.admin,
+      pattern,
+      used: () => statuses.topicsOf(this.parts.connector),
+      context: this.context,
+      intervalMs: config['metadata.max.age.ms'],
+    })
   }
 
   private reading(): SinkReading {

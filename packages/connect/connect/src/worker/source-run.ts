@@ -11,7 +11,7 @@ import { withGrace } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
 import { AtLeastOnceDelivery, type DeliveryParts } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
-import type { TaskResources, TaskRunParts } from './task-context.ts'
+import type { RunResources, TaskRunParts } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
 
 /** The buffer of a producer, unless `buffer.memory` sets it. Even with a cluster that responds after 50 ms it is enough for 40 MB a second. */
@@ -23,13 +23,13 @@ const TRANSACTION_TIMEOUT_MS = 60_000
 /** A run of a source task: from the task to its topics, at least or exactly once. */
 export class SourceRun<Keys extends ConfigKeys> {
   private readonly parts: TaskRunParts
-  private readonly resources: TaskResources
+  private readonly resources: RunResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SourceSettings
   /** What has stopped the task while it waited for its source. */
   private failure: { readonly error: unknown } | null = null
 
-  constructor(parts: TaskRunParts, resources: TaskResources, context: TaskContext<ConfigOf<Keys>>) {
+  constructor(parts: TaskRunParts, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
     this.parts = parts
     this.resources = resources
     this.context = context
@@ -107,11 +107,12 @@ export class SourceRun<Keys extends ConfigKeys> {
   private deliveryParts(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryParts, 'producer' | 'offsetProducer'> {
     const { connector, ending, counts, log, usedTopic, mayWrite } = this.parts
     const { signal } = ending
-    const { config, clients, offsets, budget } = this.resources
+    const { config, clients, registries, offsets, budget } = this.resources
     const { properties } = this.context
     const conversion = conversionParts({ log, signal, counts }, this.settings, {
       properties,
       worker: config.properties,
+      registries,
     })
     const creation = new TopicCreation(properties, {
       client: clients.admin,

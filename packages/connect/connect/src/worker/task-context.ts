@@ -6,22 +6,27 @@ import type { ConfigProviders } from '../settings/config-providers.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
+import type { StatusStore } from '../state/status-store.ts'
 import type { ErrorCounts } from '../tasks/error-handling.ts'
 import type { MemoryBudget } from '../tasks/memory-budget.ts'
-import type { ConnectorClients } from './connections.ts'
+import type { Connections, ConnectorConnection } from '../connections.ts'
 
 /** What all tasks of a worker share. */
 export interface TaskResources {
   /** Of the worker itself. */
   readonly client: Client
-  readonly clients: ConnectorClients
+  readonly connections: Connections
   readonly config: WorkerConfig
   readonly plugins: Plugins
   readonly providers: ConfigProviders
   readonly secrets: Secrets
   readonly offsets: OffsetStore
+  readonly statuses: Pick<StatusStore, 'topicsOf'>
   readonly budget: MemoryBudget
 }
+
+/** What one run of a task uses: the same, with the clients of its connector. */
+export type RunResources = TaskResources & Pick<ConnectorConnection, 'clients' | 'registries'>
 
 export interface TaskCounts extends ErrorCounts {
   /** Records that were written to topics, or stored by the connector. */

@@ -1,5 +1,7 @@
 import { exponentialBackoff, type Logger } from '@millrace/base'
+import { isAccessError } from '@millrace/client'
 import type { Properties } from '../connector.ts'
+import { DENIED_BACKOFF_MAX_MS } from '../denials.ts'
 import { pause } from '../pause.ts'
 import { validConfig } from '../settings/config-values.ts'
 import type { RunState, Status } from '../state/status-store.ts'
@@ -109,7 +111,8 @@ export class TaskRunner {
       if (signal.aborted) return
       failures = Date.now() - begunMs > HEALTHY_AFTER_MS ? 1 : failures + 1
       this.failures++
-      const backoffMs = exponentialBackoff(RESTART_MS, failures - 1)
+      const max = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : RESTART_MS.max
+      const backoffMs = exponentialBackoff({ ...RESTART_MS, max }, failures - 1)
       this.parts.log.error({ error, restartInMs: backoffMs }, 'task failed')
       this.trace = traceOf(error)
       this.detail = `starts again at ${new Date(Date.now() + backoffMs).toISOString()}`
@@ -190,10 +193,12 @@ async function runTask(run: TaskRunParts, resources: TaskResources): Promise<voi
     throw new Error(`This worker has no connector ${name}. Install its package, or name it in plugin.path.`)
   const config = validConfig(connector.config, properties)
   const context = new WorkerContext(run, { config, properties, budget: resources.budget })
+  await using connection = await resources.connections.open(connector, properties)
+  const own = { ...resources, clients: connection.clients, registries: connection.registries }
   const leave = resources.budget.join()
   try {
-    if (connector.kind === 'source') await new SourceRun(run, resources, context).run(connector)
-    else await new SinkRun(run, resources, context).run(connector)
+    if (connector.kind === 'source') await new SourceRun(run, own, context).run(connector)
+    else await new SinkRun(run, own, context).run(connector)
   } finally {
     leave()
   }

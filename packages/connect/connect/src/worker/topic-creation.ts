@@ -1,6 +1,6 @@
-import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import type { Properties } from '../connector.ts'
+import { ensureTopic } from '../topics.ts'
 import { aliases } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
 
@@ -44,23 +44,15 @@ export class TopicCreation {
   }
 
   private async create(name: string): Promise<void> {
-    const { admin } = this.parts.client
-    const isUnknown = (error: unknown): boolean => {
-      if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return true
-      throw error
-    }
+    const { partitions, replicationFactor, configs } = this.groups.find(({ includes }) => includes(name)) as Group
     try {
-      if (!(await admin.describeTopic(name).then(() => false, isUnknown))) return
-      const { partitions, replicationFactor, configs } = this.groups.find(({ includes }) => includes(name)) as Group
-      await admin.createTopic({
+      await ensureTopic(this.parts.client.admin, {
         name,
         configs,
         ...(partitions > 0 && { partitions }),
         ...(replicationFactor > 0 && { replicationFactor }),
       })
     } catch (error) {
-      // Another task has just created it.
-      if (error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS) return
       this.ready.delete(name)
       throw error
     }

@@ -1,6 +1,8 @@
 import type { Logger } from '@millrace/base'
 import type { Client, Producer } from '@millrace/client'
+import { Connections } from '../connections.ts'
 import type { Connector } from '../connector.ts'
+import { WorkerDenials } from '../denials.ts'
 import { RestServer } from '../rest/rest-server.ts'
 import { ConfigProviders } from '../settings/config-providers.ts'
 import { hasSecretName } from '../settings/hidden-values.ts'
@@ -12,14 +14,6 @@ import { type Status, StatusStore } from '../state/status-store.ts'
 import type { TopicLogSettings } from '../state/topic-log.ts'
 import { MemoryBudget } from '../tasks/memory-budget.ts'
 import { Assignments } from './assignments.ts'
-import {
-  type Connections,
-  connectorClients,
-  authenticatorOf,
-  type ConnectorClients,
-  readConnections,
-  workerClient,
-} from './connections.ts'
 import { LogLevels } from '../settings/log-levels.ts'
 import { Planner } from './planner.ts'
 import { Plugins } from '../plugins.ts'
@@ -38,7 +32,8 @@ export interface WorkerOptions {
 export class Worker implements AsyncDisposable {
   /** For the topics and the group of the worker itself. */
   readonly client: Client
-  readonly clients: ConnectorClients
+  readonly connections: Connections
+  readonly denials: WorkerDenials
   readonly config: WorkerConfig
   readonly log: Logger
   readonly levels = new LogLevels()
@@ -63,21 +58,22 @@ export class Worker implements AsyncDisposable {
     for (const [key, value] of Object.entries(config.properties)) if (hasSecretName(key)) this.secrets.add(value)
     this.log = this.levels.logger('org.apache.kafka.connect.runtime', this.secrets.logger(log))
     this.failed = (error) => failed(this.secrets.hideInError(error) as Error)
-    this.client = workerClient(config, connections)
-    this.clients = connectorClients(config, this.client, connections)
+    this.connections = connections
+    this.client = connections.client
+    this.denials = new WorkerDenials(this.log)
     const onlyPaths = config['plugin.discovery'] === 'only_path'
     this.plugins = new Plugins(connectors, config['plugin.path'], this.log, { onlyPaths })
     this.providers = new ConfigProviders(config.properties, this.secrets)
     this.budget = new MemoryBudget(config['memory.bytes'])
     this.producer = this.client.producer({ lingerMs: 0 })
-    const parts = { client: this.client, producer: this.producer, log: this.log }
+    const parts = { client: this.client, producer: this.producer, log: this.log, denials: this.denials }
     this.configs = new ConfigStore(topicSettings(config, 'config'), parts)
     this.statuses = new StatusStore(topicSettings(config, 'status'), parts)
     this.offsets = new OffsetStore(topicSettings(config, 'offset'), parts)
-    this.rest = new RestServer(this, authenticatorOf(config, connections))
+    this.rest = new RestServer(this, connections.authenticator())
     this.planner = new Planner({
       ...parts,
-      clients: this.clients,
+      connections,
       config,
       configs: this.configs,
       statuses: this.statuses,
@@ -117,6 +113,7 @@ export class Worker implements AsyncDisposable {
       config: this.config,
       configs: this.configs,
       log: this.log,
+      denials: this.denials,
       url: this.url_,
       runnerOf: (connector, task, mayWrite) => this.runnerOf(connector, task, mayWrite),
       divided: (isLeader, generation) => {
@@ -163,9 +160,8 @@ export class Worker implements AsyncDisposable {
     await this.assignments_?.close()
     await this.rest.close()
     await Promise.all([this.configs, this.statuses, this.offsets].map(({ topic }) => topic.close()))
-    const timeoutMs = this.config['task.shutdown.graceful.timeout.ms']
-    const clients = new Set([this.client, ...Object.values<Client>({ ...this.clients })])
-    await Promise.all([...clients].map((client) => client.close({ timeoutMs })))
+    this.denials.close()
+    await this.connections.close()
   }
 
   private get reporter(): Pick<Status, 'worker_id' | 'generation'> {
@@ -183,9 +179,11 @@ export class Worker implements AsyncDisposable {
       mayWrite,
       reporter: () => this.reporter,
       report: (status) =>
-        this.putStatus(connector, task, status).catch((error: unknown) => {
-          if (this.stopping === null) log.warn({ error, status: status.state }, `status of ${name} cannot be written`)
-        }),
+        this.denials
+          .write(`task ${name}`, () => this.putStatus(connector, task, status))
+          .catch((error: unknown) => {
+            if (this.stopping === null) log.warn({ error, status: status.state }, `status of ${name} cannot be written`)
+          }),
       usedTopic: (topic) => this.track(topic, connector, task),
       requestTaskConfigs: () => this.rest.requestPlan(connector),
     })
@@ -200,8 +198,8 @@ export class Worker implements AsyncDisposable {
 
   private track(topic: string, connector: string, task: number): void {
     if (!this.config['topic.tracking.enable'] || this.statuses.topicsOf(connector).includes(topic)) return
-    this.statuses
-      .putTopic(topic, { connector, task })
+    this.denials
+      .write(`topic ${topic} ${connector}`, () => this.statuses.putTopic(topic, { connector, task }))
       .catch((error: unknown) => this.log.warn({ error, topic }, 'cannot record the active topic of a connector'))
   }
 
@@ -233,7 +231,7 @@ function topicSettings(config: WorkerConfig, kind: 'config' | 'offset' | 'status
 export async function startWorker(options: WorkerOptions): Promise<Worker> {
   let worker: Worker | null = null
   try {
-    worker = new Worker(options, await readConnections(options.config.properties))
+    worker = new Worker(options, await Connections.read(options.config))
     await worker.start()
     return worker
   } catch (error) {

@@ -115,6 +115,11 @@ describe.each<[string, SchemaType, string | object]>([
   })
 })
 
+it('AvroConverter registers a primitive type as JSON', async () => {
+  const bytes = await converter('AvroConverter').encode('plain', { schema: { type: 'string' }, value: 'a' })
+  expect(await converter('AvroConverter').decode('plain', bytes as Uint8Array)).toMatchObject({ value: 'a' })
+})
+
 it('looks an id up in the context of its subject', async () => {
   const { admin } = schemaRegistry({ url: registry.url })
   const json = (name: string): object => ({ type: 'object', properties: { [name]: { type: 'string' } } })

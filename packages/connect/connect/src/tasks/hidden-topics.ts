@@ -1,0 +1,48 @@
+// A broker leaves topics that a user may not describe out of its listings, so to `topics.regex` they look deleted, and no request fails.
+import { type Admin, grantCommand } from '@millrace/client'
+import type { TaskContext } from '../connector.ts'
+import { pause } from '../pause.ts'
+import { denialFor } from '../topics.ts'
+
+export interface HiddenTopicsDeps {
+  readonly admin: Admin
+  readonly pattern: RegExp
+  /** The topics that the connector has read. */
+  readonly used: () => readonly string[]
+  readonly context: Pick<TaskContext<unknown>, 'log' | 'signal' | 'status'>
+  readonly intervalMs: number
+}
+
+/**
+ * Reports, in the log and the status of a task, the topics that ACLs hide from its pattern, until the task stops. The task continues with its other topics,
+ * because the ACL may have been removed on purpose. Never rejects.
+ */
+export async function watchHiddenTopics(deps: HiddenTopicsDeps): Promise<void> {
+  const { log, signal, status } = deps.context
+  let reported: string | null = null
+  while (!signal.aborted) {
+    // The consumer reports a cluster that does not respond.
+    const problem: string | null = await findHidden(deps).catch(() => reported)
+    if (problem !== reported) {
+      if (problem !== null) log.warn({ problem }, 'ACLs hide topics from topics.regex')
+      status(problem ?? 'reading all topics that match topics.regex')
+      reported = problem
+    }
+    await pause(deps.intervalMs, { signal })
+  }
+}
+
+async function findHidden({ admin, pattern, used }: HiddenTopicsDeps): Promise<string | null> {
+  const visible = new Set((await admin.listTopics()).map(({ name }) => name).filter((name) => pattern.test(name)))
+  for (const topic of used().filter((name) => pattern.test(name) && !visible.has(name))) {
+    const denial = await denialFor(admin, topic)
+    if (denial !== null) return denial.needing('read').message
+  }
+  if (visible.size > 0) return null
+  // Brokers deny a name whether or not its topic exists. The literal start of the pattern stands for the names that it matches.
+  const start = /^(?:\^|\(\?:)*((?:[\w-]|\\\.)*)/.exec(pattern.source)?.[1]?.replaceAll('\\', '')
+  const denial = await denialFor(admin, start || 'any-topic')
+  if (denial === null) return null
+  const command = grantCommand(denial.principal, { resourceType: 'topic', resourceName: 'TOPIC', operation: 'read' })
+  return `topics.regex matches no topic that ${denial.principal ?? 'this user'} may describe. If there is one, grant it with: ${command}`
+}
