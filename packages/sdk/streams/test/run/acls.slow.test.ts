@@ -75,6 +75,7 @@ class Deployment implements AsyncDisposable {
   /** Replaces the worker, as a supervisor would. */
   async restart(app = revenue(this.name)): Promise<void> {
     await this.worker?.close()
+    await this.worker?.finished.catch(() => undefined)
     this.reports.length = 0
     const report = ({ message }: Error): null => (this.reports.push(message), null)
     this.worker = await app.run(this.options).then(quickenHeartbeats, report)
