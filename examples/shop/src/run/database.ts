@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { chownSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Client } from 'pg'
 import { freePort, untilReady } from './network.ts'
@@ -123,7 +124,11 @@ export async function createDatabase(serverUrl: string): Promise<string> {
 
 /** Also drops the replication slot, which would otherwise make the server retain its WAL forever. */
 export async function dropDatabase(serverUrl: string, url: string): Promise<void> {
-  await query(serverUrl, `DROP DATABASE ${new URL(url).pathname.slice(1)} WITH (FORCE)`)
+  const name = new URL(url).pathname.slice(1)
+  // The slot cannot be dropped until the server has noticed that its connector is gone.
+  const activeSlots = `SELECT FROM pg_replication_slots WHERE database = '${name}' AND active`
+  for (let attempt = 0; attempt < 100 && (await query(serverUrl, activeSlots)).length > 0; attempt++) await sleep(100)
+  await query(serverUrl, `DROP DATABASE ${name} WITH (FORCE)`)
 }
 
 export async function query<Row>(url: string, statement: string): Promise<Row[]> {
