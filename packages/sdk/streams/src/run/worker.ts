@@ -245,9 +245,8 @@ export class Worker implements AsyncDisposable {
     })
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
-    // Tasks downstream of a repartition topic need markers from all tasks that write to it.
-    for (const runner of this.runners.values())
-      if (runner.part.sources.some(({ role }) => role === 'repartition')) runner.restart()
+    // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.
+    for (const runner of this.runners.values()) runner.restart()
     this.globals?.restart()
     this.group.share(this.works)
   }
