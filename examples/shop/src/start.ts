@@ -62,7 +62,7 @@ async function start<Part extends { close(): Promise<void> }>(name: string, open
 }
 
 async function printAddresses({ consoleUrl, adminConfig }: Cluster, shop: Shop, directory: string): Promise<void> {
-  const { username, password } = (await connectionOptions(adminConfig)).sasl as PasswordOptions
+  const { username, password } = (await connectionOptions(adminConfig)).sasl as PasswordOptions & { password: string }
   const text = `
 Console     ${consoleUrl}/pipeline (its certificate is from the cluster's own CA, so the browser warns)
 Login       ${username} / ${password}

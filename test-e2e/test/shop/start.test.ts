@@ -50,7 +50,7 @@ describe.skipIf(!HAS_DATABASE)('the command of the shop', { timeout: 600_000 }, 
 })
 
 it.each([['--seconds', 'soon'], ['--rate', '0'], ['--database', 'localhost'], ['--nodes']])(
-  'the shop rejects %s %s',
+  'the shop rejects a wrong %s',
   async (...args) => {
     await expect(promisify(execFile)(process.execPath, [START, ...args])).rejects.toMatchObject({
       code: 2,

@@ -7,6 +7,11 @@ import type { Ledger } from './ledger.ts'
 
 const REVENUE = `SELECT to_char(hour AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS hour, country, orders, cents::float8 FROM revenue`
 
+interface Entry<Value> {
+  readonly value: Value
+  readonly headers: readonly RecordHeader[]
+}
+
 export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: string): Promise<Facts> {
   // Effects are read before their causes, so that nothing seems to have happened without one.
   const lag = { billing: await ordersLag(client, 'billing'), revenue: await ordersLag(client, 'revenue') }
@@ -33,8 +38,8 @@ async function ordersLag(client: Client, group: string): Promise<number> {
 }
 
 /** All committed records of a topic. */
-async function readTopic<Value>(client: Client, topic: string) {
-  const records: { value: Value; headers: readonly RecordHeader[] }[] = []
+async function readTopic<Value>(client: Client, topic: string): Promise<Entry<Value>[]> {
+  const records: Entry<Value>[] = []
   for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end', value: json<Value>() }))
     if (value !== null) records.push({ value, headers })
   return records

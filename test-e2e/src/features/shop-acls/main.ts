@@ -32,7 +32,8 @@ async function main(): Promise<boolean> {
   const trial = new AclTrial({ timeoutMs: TIMEOUT_MS, onOutcome: report })
   cleanAtSignal(() => trial.close())
   say(`Removing ${removals.length} ACLs. The logs are in ${trial.directory}, and remain after a failure.`)
-  const { outcomes, verdict } = await trial.run(removals).finally(() => trial.stop())
+  await using _ = { [Symbol.asyncDispose]: () => trial.stop() }
+  const { outcomes, verdict } = await trial.run(removals)
   const named = outcomes.filter(({ namedAfterMs }) => namedAfterMs !== null).length
   say(
     `${named} of ${removals.length} ACLs were named. Verdict after ${verdict.orders} orders: ${verdict.problems.join('; ') || 'clean'}`,
