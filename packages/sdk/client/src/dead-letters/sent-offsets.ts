@@ -24,6 +24,8 @@ export class SentOffsets {
   private readonly call: Call
   private readonly source: TopicMetadata
   private pages = new Map<string, Buffer>()
+  /** Whether the pages were found under the ID of the topic that this one is a copy of. The next commit stores all of them under its own. */
+  private areInherited = false
   private exists = false
 
   constructor(call: Call, source: TopicMetadata) {
@@ -40,7 +42,7 @@ export class SentOffsets {
 
   /** The records that mark these positions as sent, and a function to call once they are committed. */
   mark(positions: readonly DeadLetterPosition[]): { records: ProducerRecord[]; committed(): void } {
-    const changed = new Map<string, Buffer>()
+    const changed = new Map(this.areInherited ? Array.from(this.pages, ([key, page]) => [key, Buffer.from(page)]) : [])
     for (const position of positions) {
       const { key, byte, bit } = this.locate(position)
       const page = changed.get(key) ?? Buffer.from(this.pages.get(key) ?? Buffer.alloc(VALUE_BYTES))
@@ -51,7 +53,10 @@ export class SentOffsets {
     for (const page of changed.values()) page.writeUInt32BE(count)
     return {
       records: Array.from(changed, ([key, value]) => ({ topic: this.name, partition: 0, key, value })),
-      committed: () => changed.forEach((page, key) => this.pages.set(key, page)),
+      committed: () => {
+        changed.forEach((page, key) => this.pages.set(key, page))
+        this.areInherited = false
+      },
     }
   }
 
@@ -107,7 +112,7 @@ export class SentOffsets {
     return (await unless([ErrorCode.TOPIC_ALREADY_EXISTS], creating)) !== null
   }
 
-  private async read(topic: TopicMetadata, stableTo: 0 | 'latest'): Promise<void> {
+  private async read(topic: TopicMetadata, stableTo: 0 | 'latest', topicId = this.source.topicId): Promise<void> {
     const ranges = await rangesOf(this.call, topic, stableTo)
     const pages = new Map<string, Buffer>()
     let count = 0
@@ -116,16 +121,30 @@ export class SentOffsets {
       for (const { key, value } of batch) {
         const name = Buffer.from(key ?? []).toString()
         if (value?.length !== VALUE_BYTES || !KEY.test(name)) throw this.lost('has records of another program')
-        if (name.startsWith(`${this.source.topicId}/`)) {
+        if (name.startsWith(`${topicId}/`)) {
           const page = Buffer.from(value)
-          pages.set(name, page)
+          pages.set(this.source.topicId + name.slice(topicId.length), page)
           count = page.readUInt32BE()
         } else hasOtherId = true
       }
-    if (pages.size === 0 && hasOtherId) throw this.ofOtherTopic()
+    const isOwn = topicId === this.source.topicId
+    if (pages.size === 0 && hasOtherId) {
+      const formerId = isOwn ? await this.formerId() : null
+      if (formerId === null) throw this.ofOtherTopic()
+      return this.read(topic, stableTo, formerId)
+    }
     const isEmptied = pages.size === 0 && ranges.some(({ start }) => start > 0)
     if (isEmptied || pages.size !== count) throw this.lost('has lost records')
     this.pages = pages
+    this.areInherited = !isOwn
+  }
+
+  /** The ID that the dead letter topic had before `millrace migrate`, which keeps offsets. Null until its progress is promoted, and so complete. */
+  private async formerId(): Promise<string | null> {
+    const check = 'check whether its topics were migrated'
+    if ((await configOf(this.call, this.name, check))?.get('mirror.promoted') !== 'true') return null
+    const [topicId = ''] = ((await configOf(this.call, this.source.name, check))?.get('mirror.source') ?? '').split(':')
+    return topicId === '' || topicId === this.source.topicId ? null : topicId
   }
 
   private async checkRetention(): Promise<void> {

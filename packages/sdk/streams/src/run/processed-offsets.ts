@@ -10,6 +10,7 @@ import type { InputPlace } from './input.ts'
 import { type About, aboutIn, type ChangelogHashes, metadataOf } from './offset-metadata.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
 import type { StatePosition } from './state.ts'
+import type { TopicOrigins } from './topic-origins.ts'
 
 /** The topic that has a copy of each committed offset whose records reach a state store. A task may have to read all of it, so its segments are small. */
 export function processedTopic(application: string): NewTopic {
@@ -28,6 +29,7 @@ export interface ProcessedParts {
   readonly part: Part
   readonly partition: number
   readonly since: History['since']
+  readonly origins: TopicOrigins
 }
 
 /**
@@ -55,7 +57,7 @@ export class ProcessedOffsets {
     const { client, topology, part } = parts
     const lineage = new Lineage(describe(topology))
     const steps = lineage.fedBy(part.sources.map(({ topic }) => topic))
-    const changelogs = steps.map(({ stores: [first] }) => `${topology.name}-${first}-changelog`)
+    const changelogs = steps.map((step) => firstChangelog(topology, step))
     const found = steps.length === 0 ? [] : await client.admin.describeTopics(changelogs)
     const ids = new Map(found.map(({ name, topicId }) => [name, topicId]))
     return new ProcessedOffsets(
@@ -79,17 +81,26 @@ export class ProcessedOffsets {
   /** For the commits of an input. Undefined if its records reach no state. */
   changelogsOf(topic: string): ChangelogHashes | undefined {
     const steps = this.lineage.fedBy([topic])
-    const hashOf = (texts: readonly string[]): string =>
-      hash('sha256', texts.toSorted().join(), 'base64url').slice(0, 8)
     return steps.length === 0 ? undefined : [hashOf(steps.map(({ name }) => name)), hashOf(this.idsOf(steps))]
   }
 
   /** Throws if the last commit of an input had the same steps with different changelogs. A worker recreates missing ones, so their state would be empty. */
-  checkChangelogs(topic: string, { changelogs: before, version = 0 }: About): void {
+  async checkChangelogs(topic: string, { changelogs: before, version = 0 }: About): Promise<void> {
     const present = this.changelogsOf(topic)
     if (before === undefined || before[0] !== present?.[0] || before[1] === present[1]) return
-    const steps = this.lineage.fedBy([topic]).map(({ name }) => name)
+    const fed = this.lineage.fedBy([topic])
+    if (before[1] === hashOf([...(await this.idsByFormerId(fed)).keys()])) return
+    const steps = fed.map(({ name }) => name)
     if (steps.every((step) => (this.parts.since[step] ?? 0) <= version)) throw lostChangelog(topic, steps)
+  }
+
+  /**
+   * Throws unless a commit that was copied from another cluster is the last one in the copied state. A failover leaves offsets and changelogs that
+   * end at different moments.
+   */
+  async checkCopied(commit: NewOffset): Promise<void> {
+    const last = await this.lastOf(commit.topic)
+    if (last !== undefined && last.offset !== commit.offset) throw copiedApart(commit, last)
   }
 
   /** Wraps the outputs, so that they write the offsets of each commit after its changes. */
@@ -160,6 +171,26 @@ export class ProcessedOffsets {
     return steps.flatMap(({ name }) => this.ids.get(name) ?? [])
   }
 
+  /** The IDs of the changelogs of these steps, by the IDs that they had before a migration. */
+  private async idsByFormerId(steps: readonly NodeDescription[]): Promise<Map<string, string>> {
+    const { origins, topology } = this.parts
+    const ids = new Map<string, string>()
+    for (const step of steps) {
+      const id = this.ids.get(step.name) ?? ''
+      ids.set((await origins.formerId(firstChangelog(topology, step))) ?? id, id)
+    }
+    return ids
+  }
+
+  /** A commit from before a migration, with the present IDs of its topic and its changelogs. */
+  private async translate(last: Processed): Promise<Processed> {
+    const { client, origins, part } = this.parts
+    if (!part.sources.some(({ topic }) => topic === last.topic) || this.isOfPresentState(last)) return last
+    const ids = await this.idsByFormerId(this.lineage.fedBy([last.topic]))
+    const { topicId } = await client.admin.describeTopic(last.topic)
+    return origins.translate({ ...last, states: last.states.map((id) => ids.get(id) ?? id) }, topicId)
+  }
+
   /** By topic. */
   private async read(): Promise<ReadonlyMap<string, Processed>> {
     const { client, partition } = this.parts
@@ -170,6 +201,7 @@ export class ProcessedOffsets {
       const last = JSON.parse(Buffer.from(value).toString()) as Processed
       found.set(last.topic, last)
     }
+    for (const [topic, last] of found) found.set(topic, await this.translate(last))
     return found
   }
 
@@ -185,6 +217,22 @@ export class ProcessedOffsets {
       if (key !== null && keys.has(Buffer.from(key).toString()))
         throw unreadable(this.topic, `a transaction at offset ${stable} is still open`)
   }
+}
+
+function firstChangelog({ name }: Topology, { stores: [first] }: NodeDescription): string {
+  return `${name}-${first}-changelog`
+}
+
+function hashOf(texts: readonly string[]): string {
+  return hash('sha256', texts.toSorted().join(), 'base64url').slice(0, 8)
+}
+
+function copiedApart({ topic, partition, offset }: NewOffset, last: NewOffset): MillraceError {
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `The offsets and the state of the application were copied from another cluster at different moments, as in a failover. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but its state ends at offset ${last.offset}.`,
+    { fix: 'Delete the group and all internal topics of the application: it then starts over.' },
+  )
 }
 
 function unreadable(topic: string, why: string): MillraceError {

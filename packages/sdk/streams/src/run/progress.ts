@@ -9,6 +9,7 @@ import { type Committed, type CommittedLives, committedLives } from './lives.ts'
 import { aboutIn, type ChangelogHashes, metadataOf, timesIn, wasSet } from './offset-metadata.ts'
 import type { ProcessedOffsets } from './processed-offsets.ts'
 import type { State } from './state.ts'
+import type { TopicOrigins } from './topic-origins.ts'
 
 /** Where a task resumes. */
 export interface Progress extends CommittedLives {
@@ -100,6 +101,7 @@ export interface Finding {
   readonly all: readonly NewOffset[]
   readonly since: History['since']
   readonly processed: ProcessedOffsets
+  readonly origins: TopicOrigins
 }
 
 /**
@@ -107,8 +109,9 @@ export interface Finding {
  * state are used. A task with neither starts from the earliest records. Rejects if records would be counted twice.
  */
 export async function findProgress(finding: Finding): Promise<Progress> {
-  const { client, part, partition, state, all, since, processed } = finding
+  const { client, part, partition, state, since, processed } = finding
   const internal = await internalTopics(finding)
+  const all = await translatedOffsets(finding, internal)
   const committed = all.filter((one) => one.partition === partition)
   const isKnown = part.sources.some(({ topic }) => committed.some((one) => one.topic === topic))
   // Other tasks may have started and committed already. Only the changelog of an added step can hold the state of another step.
@@ -131,7 +134,7 @@ export async function findProgress(finding: Finding): Promise<Progress> {
     const idBefore = before && aboutIn(before).id
     const about = known === undefined ? { id: idInState(finding, internal, topic) ?? idBefore } : aboutIn(known)
     const isOther = about.id !== undefined && about.id !== topicId
-    if (!isLost(topic) && !isOther) processed.checkChangelogs(topic, about)
+    if (!isLost(topic) && !isOther) await processed.checkChangelogs(topic, about)
     if (isOther || (idBefore ?? topicId) !== topicId || about.isUnchecked === true) unchecked.push(topic)
     topicIds[topic] = topicId
     offsets.push({
@@ -151,10 +154,27 @@ export async function findProgress(finding: Finding): Promise<Progress> {
   const isOfEarlierRelease = committed.some(
     (one) => offsets.some(({ topic }) => topic === one.topic) && aboutIn(one).offset === undefined,
   )
-  const lacksCommit = lost.length > 0 || (processed.feedsState && isOfEarlierRelease)
+  // The next migration knows only the IDs of this cluster.
+  const isMigrated = all.some((one, at) => one !== finding.all[at])
+  const lacksCommit = isMigrated || lost.length > 0 || (processed.feedsState && isOfEarlierRelease)
   const ofGroup = { committed: committedState(part, partition, all).committed, lacksCommit }
   const changelogs = Object.fromEntries(offsets.map(({ topic }) => [topic, processed.changelogsOf(topic)]))
   return { offsets, topicIds, changelogs, unchecked, ...found, ...ofGroup }
+}
+
+/** The offsets of the group, with the present topic IDs in those that the task has committed before a migration. */
+async function translatedOffsets(finding: Finding, internal: InternalTopics): Promise<readonly NewOffset[]> {
+  const { client, part, partition, all, origins, processed } = finding
+  const translate = async (commit: NewOffset): Promise<NewOffset> => {
+    if (commit.partition !== partition || !part.sources.some(({ topic }) => topic === commit.topic)) return commit
+    const { topicId } = internal.get(commit.topic) ?? (await client.admin.describeTopic(commit.topic))
+    const translated = await origins.translate(commit, topicId)
+    if (translated === commit) return commit
+    await origins.checkPromoted([...internal.keys()])
+    if (!wasSet(commit)) await processed.checkCopied(commit)
+    return translated
+  }
+  return Promise.all(all.map(translate))
 }
 
 /** By name: the internal topics that the sub-topology reads or writes. */

@@ -15,6 +15,7 @@ import type { State } from './state.ts'
 import type { Versions } from './stored-topology.ts'
 import { TaskLoop, type TaskSurroundings } from './task-loop.ts'
 import { openTaskState, type TaskState } from './task-state.ts'
+import { TopicOrigins } from './topic-origins.ts'
 import { checkTask } from './task-version.ts'
 import { writtenBy, WrittenTopics } from './written-topics.ts'
 
@@ -159,7 +160,8 @@ export class TaskRunner {
     const { client, topology, part, partition, settings, version, history } = this.parts
     const { dropState, onOutOfRange } = settings
     const { lates, committed } = await checkTask({ ...this.parts, dropState, fence: (task) => this.fence(task) })
-    const place = { client, part, partition, state, since: history.since }
+    const origins = new TopicOrigins(client, topology.name)
+    const place = { client, part, partition, state, since: history.since, origins }
     const processed = await ProcessedOffsets.open({ ...place, topology })
     const progress = await findProgress({ ...place, group: topology.name, onOutOfRange, all: committed, processed })
     const unchecked = await uncheckedTopics({ ...place, progress })
