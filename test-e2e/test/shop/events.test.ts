@@ -2,8 +2,9 @@
 import { afterAll, describe, expect, it } from 'vitest'
 import { eventsNamed, randomPairs } from '../../src/features/shop/events.ts'
 import { EventRunner } from '../../src/features/shop/runner.ts'
+import { HAS_DATABASE } from './run.ts'
 
-describe('the shop on a secured cluster', () => {
+describe.skipIf(!HAS_DATABASE)('the shop on a secured cluster', () => {
   const runner = new EventRunner()
   afterAll(() => runner.close())
 

@@ -165,6 +165,23 @@ export class Deployment implements Load {
     return (text) => until(`${service} to print "${text}"`, () => this.shop.output(service).includes(text, from))
   }
 
+  /** Reads the configuration of a service that is a connector, or sends another request for it to its worker. */
+  async connectorConfig(service: Service, request?: RequestInit): Promise<Record<string, string>> {
+    const worker = /^listeners=(.*)$/m.exec(this.read(`${service}.properties`))?.[1]
+    const response = await fetch(`${worker}/connectors/${service}/config`, request)
+    if (!response.ok) throw new Error(await response.text())
+    return (await response.json()) as Record<string, string>
+  }
+
+  /** Changes settings of a connector, as soon as its worker responds. */
+  async configure(service: Service, changes: Readonly<Record<string, string>>): Promise<void> {
+    await until(`${service} to accept its configuration`, async () => {
+      const body = JSON.stringify({ ...(await this.connectorConfig(service)), ...changes })
+      await this.connectorConfig(service, { method: 'PUT', headers: { 'content-type': 'application/json' }, body })
+      return true
+    })
+  }
+
   read(file: string): string {
     return readFileSync(join(this.directory, file), 'utf8')
   }

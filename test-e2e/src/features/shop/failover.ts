@@ -8,7 +8,16 @@ import type { Facts } from '../../../../examples/shop/src/verdict/judge.ts'
 import type { Site } from '../manual/site.ts'
 import { type Deployment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
-import { copyTopics, createUsers, openSecondSite, pointTo, prepareQueue, repeat, untilInStep } from './second-site.ts'
+import {
+  copyTopics,
+  createUsers,
+  grantReadingOrigins,
+  openSecondSite,
+  pointTo,
+  prepareQueue,
+  repeat,
+  untilInStep,
+} from './second-site.ts'
 
 const ORDER_ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/
 
@@ -34,6 +43,7 @@ export const FAILOVER: ShopEvent = {
     await copyTopics(second.site)
     await untilInStep(first, second.site)
     await createUsers(deployment, second.site)
+    await grantReadingOrigins(second.site)
 
     const lostNodes = await loseFirstSite(deployment, second.site)
     const ends = await promote(second.site)
@@ -47,6 +57,8 @@ export const FAILOVER: ShopEvent = {
     await recomputeRevenue(deployment)
     for (const { user } of APPLICATIONS) pointTo(deployment, user, second)
     deployment.shop.start()
+    // The database may have released changes that only the lost site had received. The connector would then stop.
+    await deployment.configure('customers', { 'snapshot.mode': 'when_needed' })
   },
 }
 
@@ -135,6 +147,4 @@ async function recomputeRevenue({ shop, site, directory }: Deployment): Promise<
   rmSync(join(directory, 'state'), { recursive: true })
   await admin.groups.resetOffsets('connect-reports', { to: 'latest' })
   await query(shop.databaseUrl, 'DELETE FROM revenue')
-  // The database has released the changes that only the lost site had received.
-  await query(shop.databaseUrl, 'UPDATE customers SET email = email')
 }

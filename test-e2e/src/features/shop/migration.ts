@@ -6,6 +6,7 @@ import type { ShopEvent } from './event.ts'
 import {
   copyTopics,
   createUsers,
+  grantReadingOrigins,
   openSecondSite,
   pointTo,
   prepareQueue,
@@ -25,11 +26,19 @@ export const MIGRATION: ShopEvent = {
     const second = await openSecondSite(deployment)
     // Until the cutover, changes are made on the source. They may create topics.
     await others
+    // The second site must know which dead letters were sent back.
+    await until('a dead letter to send back', async () => (await deployment.shop.sendBack()) > 0)
     await copyTopics(second.site)
     await untilInStep(first, second.site)
     await createUsers(deployment, second.site)
+    await grantReadingOrigins(second.site)
     await cutOver(deployment, second)
-    expect(await second.site.run('from-kafka', 'millrace migrate verify')).toContain('all are the same')
+    // Streams delete the records of repartition topics as soon as they are processed.
+    const kept = (await deployment.topics()).filter((name) => !/^__|-repartition$/.test(name))
+    const verified = await second.site.run('from-kafka', 'millrace migrate verify', {
+      verify: `verify ${kept.join(' ')}`,
+    })
+    expect(verified).toContain('all are the same')
     // From here on, orders can only flow through the second site.
     await Promise.all(first.running().map((node) => node.kill('SIGKILL')))
   },

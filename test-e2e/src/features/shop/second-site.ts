@@ -92,6 +92,20 @@ export async function createUsers(deployment: Deployment, { client }: Site): Pro
   )
 }
 
+/** Streams and send-back read the settings of these topics to recognize them as copies. */
+export async function grantReadingOrigins(site: Site): Promise<void> {
+  for (const [user, topic] of [
+    ['revenue', 'orders'],
+    ['revenue', 'customers'],
+    ['support', 'emails.dead'],
+  ] as const)
+    await site.run('users-and-acls', 'millrace acl add --topic orders', {
+      orders: topic,
+      alice: user,
+      'read,write': 'describe-configs',
+    })
+}
+
 /** Points the properties file of a user to the site, from the next start of its service on. */
 export function pointTo(deployment: Deployment, user: string, { site, registryUrl }: ShopSite): void {
   const file = `${user}.properties`

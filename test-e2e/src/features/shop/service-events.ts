@@ -35,22 +35,13 @@ function changedSource(from: RegExp, to: (version: number) => string): Change {
 
 function changedConnector(setting: string): Change {
   return async (deployment, service, version) => {
-    const worker = /^listeners=(.*)$/m.exec(deployment.read(`${service}.properties`))?.[1]
-    const url = `${worker}/connectors/${service}/config`
-    const configOf = async (): Promise<Record<string, string>> => {
-      const response = await fetch(url)
-      if (!response.ok) throw new Error(await response.text())
-      return (await response.json()) as Record<string, string>
-    }
     const value = String(100 + version)
-    await until(`${service} to accept its configuration`, async () => {
-      const body = JSON.stringify({ ...(await configOf()), [setting]: value })
-      const response = await fetch(url, { method: 'PUT', headers: { 'content-type': 'application/json' }, body })
-      if (!response.ok) throw new Error(await response.text())
-      return true
-    })
+    await deployment.configure(service, { [setting]: value })
     await deployment.restart(service)
-    await until(`the new configuration of ${service}`, async () => (await configOf())[setting] === value)
+    await until(
+      `the new configuration of ${service}`,
+      async () => (await deployment.connectorConfig(service))[setting] === value,
+    )
   }
 }
 
