@@ -9,7 +9,13 @@ export function patientKafka(
   more: Partial<KafkaConfig> = {},
 ): Kafka {
   const timeouts = { connectionTimeout: 60_000, requestTimeout: 120_000, retry: RETRY }
-  return new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING, ...timeouts, ...securityOf(connection), ...more })
+  return new Kafka({
+    brokers: [...bootstrap],
+    logLevel: logLevel.NOTHING,
+    ...timeouts,
+    ...securityOf(connection),
+    ...more,
+  })
 }
 
 function securityOf({ tls, sasl }: Partial<TestCluster['connection']> = {}): Partial<KafkaConfig> {

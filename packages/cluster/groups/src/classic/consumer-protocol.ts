@@ -105,7 +105,7 @@ export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: Rea
   const isShown = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)
   const shown = (userData: Uint8Array | null): Uint8Array | null => {
     // Topic names are ASCII.
-    const text = new TextDecoder('latin1').decode(userData ?? undefined)
+    const text = Array.from(userData ?? [], (byte) => String.fromCharCode(byte)).join('')
     return [...hidden].some((name) => text.includes(name)) ? null : userData
   }
   const subscription = lenientSubscription(metadata)

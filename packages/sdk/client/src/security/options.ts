@@ -61,7 +61,7 @@ export const TLS_OPTION: argument.Kind = {
   expected: 'true, or an object such as { ca }',
   fits: (value) => NONE.has(value) || value === true || tlsOptions.fits(value),
   parts: (value, at) => {
-    if (typeof value === 'object') tlsOptions.parts?.(value, at)
+    if (typeof value === 'object' && value !== null) tlsOptions.parts?.(value, at)
   },
   optional: true,
   secret: true,
