@@ -119,13 +119,13 @@ export class Reading {
   }
 
   /** Starts the next task. After null, `change` signals when there may be one. */
-  take(): Task | null {
+  take(only?: Lease): Task | null {
     const { scheduler } = this
     if (this.isClosed || !this.mayContinue()) return null
     try {
-      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.place.cluster.world.now())
+      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.place.cluster.world.now(), only)
       // Records that were fetched before an error are still valid.
-      if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
+      if (task === null && only === undefined && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.isInDoubt()) return task
       // Decoding a batch takes long enough for the process to be paused meanwhile.
       this.end(task, 0)

@@ -2,6 +2,7 @@ import type { RecordDecoder } from '../records/decoder.ts'
 import { DecodingError } from '../records/formats.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
+import type { Lease } from './lease.ts'
 import type { Reading } from './reading.ts'
 import { mayDispatch, type Task } from './scheduler.ts'
 
@@ -46,14 +47,14 @@ export class RecordLoop<K, V> {
     return this.iterate(() => this.batchOf(this.nextTask()))
   }
 
-  /** Another batch, if one is buffered. The earlier ones are treated as handled, but hold their partitions until the loop requests the next one. */
-  joinBatch(): Ready<Batch<K, V>> {
+  /** Another batch, if one is buffered, optionally `only` of one lease. The earlier ones are treated as handled, but hold their partitions until the loop requests the next one. */
+  joinBatch(only?: Lease): Ready<Batch<K, V>> {
     if (this.current !== null) {
       this.place.reading.pass(this.current)
       this.joined.push(this.current)
     }
     this.current = null
-    return this.batchOf(this.place.reading.take())
+    return this.batchOf(this.place.reading.take(only))
   }
 
   private batchOf(task: Task | null): Ready<Batch<K, V>> {

@@ -77,8 +77,9 @@ export class Scheduler {
     this.waiting.add(lease)
   }
 
-  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
-  take(nowMs: number): Task | null {
+  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. `only` restricts it to one lease. */
+  take(nowMs: number, only?: Lease): Task | null {
+    if (only !== undefined) return only.isLive ? this.begin(only, nowMs) : null
     const task = (this.isInBatch ? this.begin(this.current as Lease, nowMs) : null) ?? this.beginNext(nowMs)
     this.isStarving = task === null
     return task

@@ -31,6 +31,8 @@ export interface TransactionContext<K, V> {
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 /** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
+/** Under a backlog, batches are merged until a call of the handler has this many records or takes this long. */
+const MERGED = { records: 1_000, ms: 1_000 }
 /** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
 const ISOLATION_MS = 10_000
 
@@ -42,23 +44,42 @@ export async function handleInTransactions<K, V, OutK, OutV>(
 ): Promise<void> {
   let failures = 0
   let failedAt = Number.NEGATIVE_INFINITY
+  // A handler that awaits its sends needs a round trip per call, however few records it gets. So calls grow while they cannot keep up.
+  let wanted = 1
   // By partition, because batches of other partitions come between two attempts.
   const attempts = new WeakMap<Ownership, Map<number, number>>()
   for await (const first of batches) {
     const begun: (readonly [Ownership, number])[] = []
+    const begin = (owner: Ownership, batch: typeof first): number => {
+      const { offset } = batch[0] as ConsumedRecord<K, V>
+      const tried = attempts.get(owner) ?? new Map<number, number>()
+      const attempt = (tried.get(offset) ?? 0) + 1
+      attempts.set(owner, tried.set(offset, attempt))
+      begun.push([owner, offset])
+      return attempt
+    }
     const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
-      const untilMs = world.now() - failedAt > ISOLATION_MS ? world.now() + JOIN_MS : Number.NEGATIVE_INFINITY
+      const isIsolated = world.now() - failedAt <= ISOLATION_MS
+      const untilMs = world.now() + JOIN_MS
       transaction.commitOffsets({ progress })
-      for (let records: typeof first | null = first; records !== null;) {
-        const { owner } = (loop.current as Task).lease
-        const { offset } = records[0] as ConsumedRecord<K, V>
-        const tried = attempts.get(owner) ?? new Map<number, number>()
-        const attempt = (tried.get(offset) ?? 0) + 1
-        attempts.set(owner, tried.set(offset, attempt))
-        begun.push([owner, offset])
-        await handler(records, transaction, { attempt, signal: owner.signal })
-        records = world.now() < untilMs && !transaction.signal.aborted ? await loop.joinBatch() : null
+      for (let records: typeof first | null = first; records !== null; records = await loop.joinBatch()) {
+        const { lease } = loop.current as Task
+        let attempt = begin(lease.owner, records)
+        while (records.length < wanted) {
+          const next = await loop.joinBatch(lease)
+          if (next === null) break
+          attempt = Math.max(attempt, begin(lease.owner, next))
+          records = records.concat(next)
+        }
+        const calledMs = world.now()
+        await handler(records, transaction, { attempt, signal: lease.owner.signal })
+        if (isIsolated || transaction.signal.aborted) return
+        if (world.now() < untilMs) continue
+        const factor = world.now() - calledMs < MERGED.ms ? 2 : 0.5
+        wanted = Math.min(records.length * factor, MERGED.records)
+        return
       }
+      wanted = 1
     }
     try {
       await producer.transaction(handleAll)
@@ -66,6 +87,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failures = 0
     } catch (error) {
       failedAt = world.now()
+      wanted = 1
       if (isUndecided(error)) {
         await settled(producer, error, { world, signal })
         continue

@@ -62,6 +62,43 @@ describe('batches that wait', () => {
     expect(committed).toEqual([['0@3'], ['0@5']])
   })
 
+  /** The sizes of the calls of a handler that takes `costMs` for each, over a backlog of one-record batches in two partitions. */
+  async function callsFor(costMs: (records: number) => number, failsAt = -1): Promise<readonly number[]> {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    const values = Array.from({ length: 40 }, (_, at) => String(at))
+    for (const partition of [0, 1]) cluster.write(TOPIC, partition, ...values)
+    ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
+    const consumer = client.consumer({ ...MEMBER, sessionTimeoutMs: 600_000 })
+    const sizes: number[] = []
+    const seen: unknown[][] = [[], []]
+    const running = consumer.runInTransactions(client.producer(PRODUCER), (records) => {
+      nowMs += costMs(records.length)
+      if (sizes.push(records.length) === failsAt) throw new TimeoutError('a temporary error')
+      expect(new Set(records.map(({ partition }) => partition)).size).toBe(1)
+      for (const { partition, value } of records) seen[partition]?.push(value)
+    })
+    await expect.poll(() => committed.flat()).toEqual(expect.arrayContaining(['0@40', '1@40']))
+    await consumer.close()
+    await running
+    expect(seen).toEqual([values, values])
+    return sizes
+  }
+
+  it('share a call when one round trip of the handler fills the transaction', async () => {
+    expect((await callsFor(() => 150)).length).toBeLessThan(20)
+  })
+
+  it('do not make the call of a slow handler much longer', async () => {
+    expect(Math.max(...(await callsFor((records) => records * 300)))).toBe(4)
+  })
+
+  it('come again one by one after their shared call has failed', async () => {
+    expect((await callsFor(() => 150, 3)).slice(0, 5)).toEqual([1, 2, 4, 1, 1])
+  })
+
   it('all come again after an abort, and have a transaction each for a while', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c')
