@@ -63,7 +63,7 @@ test('only who may alter the cluster begins and ends copies, but everybody may r
   const sasl = { mechanism: 'PLAIN', username: 'team', password: 'secret' } as const
   await using team = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
   const { admin } = team
-  await expect(admin.createTopic({ ...COPY, name: 'spy' })).rejects.toThrow(/authoriz/i)
+  await expect(admin.createTopic({ ...COPY, name: 'spy' })).rejects.toThrow('--user team --cluster --allow alter')
   for (const changes of [
     { 'mirror.promoted': 'true' },
     { 'mirror.source': null },

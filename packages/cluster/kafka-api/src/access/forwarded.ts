@@ -20,13 +20,16 @@ import { type Access, CLUSTER_DENIED, split, TOPIC_DENIED } from './access.ts'
 /** CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS on it. */
 export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
   const mayCreateAll = permissions.canCluster(Operation.CREATE)
-  const topics = split(
-    request.topics,
-    ({ name, configs }) =>
-      (mayCreateAll || permissions.mayTopic(Operation.CREATE, name)) &&
-      (!changesCopy(configs, new Map()) || permissions.mayCluster(Operation.ALTER)),
+  const byName = split(request.topics, ({ name }) => mayCreateAll || permissions.mayTopic(Operation.CREATE, name))
+  const bySettings = split(
+    byName?.allowed ?? request.topics,
+    ({ configs }) => !changesCopy(configs, new Map()) || permissions.mayCluster(Operation.ALTER),
   )
-  const denied = topics === null ? [] : createTopicsError({ ...request, topics: topics.denied }, TOPIC_DENIED).topics
+  const topics = bySettings ?? byName
+  const denied = [
+    ...createTopicsError({ ...request, topics: byName?.denied ?? [] }, TOPIC_DENIED).topics,
+    ...createTopicsError({ ...request, topics: bySettings?.denied ?? [] }, CLUSTER_DENIED).topics,
+  ]
   const withoutConfigs = (topic: CreateTopicsResponse['topics'][number]): CreateTopicsResponse['topics'][number] =>
     topic.errorCode !== ErrorCode.NONE || permissions.can(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, topic.name)
       ? topic

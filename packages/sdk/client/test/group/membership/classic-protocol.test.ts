@@ -243,6 +243,17 @@ describe('the leader of a classic group', () => {
     process.off('warning', warn)
   })
 
+  it('stops with the topics to grant when its assignment is denied', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const denied = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, protocolType: null, protocolName: null }
+    cluster.script(SyncGroupApi, () => ({ ...denied, throttleTimeMs: 0, assignment: new Uint8Array() }))
+    ClassicGroup.on(cluster)
+    await expect(member(cluster).run(() => undefined)).rejects.toMatchObject({
+      message: expect.stringContaining('--topic orders --allow read'),
+      missing: [{ resourceType: 'topic', resourceName: TOPIC, operation: 'read' }],
+    })
+  })
+
   it('does not begin a partition after it has joined again without it, because the leader may give it to another member', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     cluster.write(TOPIC, 0, 'slow')
