@@ -5,7 +5,8 @@ import type { ChangeRecord } from '@millrace/kafka-api'
 import type { NodeCluster } from './cluster/node-cluster.ts'
 import type { HealthReason } from './http/health.ts'
 import type { NodeCopies } from '@millrace/migration'
-import { NodeMigration, sourceIn } from './migration/node-migration.ts'
+import { NodeMigration } from './migration/node-migration.ts'
+import { sourceIn } from './migration/source-file.ts'
 import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
 import { tieringModule } from './inside.ts'
@@ -95,9 +96,9 @@ export class NodeServices {
     for (const place of this.places) place.start(parts)
     // A node can become ready while it stops.
     if (this.isStopped) return
-    const source = openSource ?? sourceIn(this.sourceFile)
-    if (source !== null) this.identity = new SourceIdentity(parts.world.clock, source)
-    this.copies = new NodeMigration({ ...parts, broker, fetchedBytes, openSource: source })
+    const source = openSource === undefined ? sourceIn(this.sourceFile) : { openSource, sourceVersion: null }
+    if (source.openSource !== null) this.identity = new SourceIdentity(parts.world.clock, source.openSource)
+    this.copies = new NodeMigration({ ...parts, broker, fetchedBytes, ...source })
     this.copies.start()
     this.tiering?.start()
   }

@@ -1,3 +1,4 @@
+import { copyFileSync } from 'node:fs'
 import { type Acl, aclsFor, createClient, grantCommand, type MissingPermission, type NewAcl } from '@millrace/client'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
@@ -60,6 +61,42 @@ test.for(TO_COPY)(
     expect(await target.client.admin.quotas.list()).toHaveLength(1)
   },
 )
+
+test('the brokers read their file again when the source rejects them, and miss no revoked ACL', async () => {
+  await using source = await securedSource(TO_COPY)
+  const { clientProperties } = source.login('mover')
+  const file = sourceFile({ clientProperties })
+  const log = new MemoryLogger()
+  await using target = await smallCluster({ acls: [], properties: { 'migration.source.config': file }, log: () => log })
+  const later = <T>(read: () => T) => expect.poll(() => target.advance('5s').then(read))
+  await startMove(source.client, target.client, { topics: [] })
+  await later(() => target.client.admin.acls.list()).toContainEqual(OF_SHOP)
+
+  const { acls } = source.client.admin
+  await acls.delete([{ principal: 'User:mover' }])
+  await later(() => errorsIn(log)).toContain('User:mover is not authorized')
+  await acls.delete([OF_SHOP])
+  await source.send('orders', [{ value: 'two' }])
+  copyFileSync(sourceFile(await source.addApplication({ user: 'next', kind: 'migration', topics: ['orders'] })), file)
+  await later(() => moveProgress(source.client, target.client)).toMatchObject([{ missing: 0 }])
+  await later(() => target.client.admin.acls.list()).not.toContainEqual(OF_SHOP)
+})
+
+test('the brokers begin to copy once their file has the right password', async () => {
+  await using source = await securedSource(TO_COPY)
+  const { clientProperties } = source.login('mover')
+  const outdated = Object.entries(clientProperties).map(([key, value]) => [key, value.replace('secret', 'former')])
+  const file = sourceFile({ clientProperties: Object.fromEntries(outdated) })
+  const log = new MemoryLogger()
+  await using target = await smallCluster({ properties: { 'migration.source.config': file }, log: () => log })
+  const { topicId } = await source.client.admin.describeTopic('orders')
+  await target.client.admin.createTopic({ name: 'orders', configs: { 'mirror.source': `${topicId}:orders` } })
+  await expect.poll(() => target.advance('1s').then(() => errorsIn(log))).toMatch(/authenticat/i)
+  copyFileSync(sourceFile({ clientProperties }), file)
+  await expect
+    .poll(() => target.advance('1s').then(() => moveProgress(source.client, target.client)))
+    .toMatchObject([{ missing: 0 }])
+})
 
 test('a promotion can be told to proceed without the ACLs, and says that they are missing', async () => {
   await using source = await securedSource(TO_COPY.filter(({ resourceType }) => resourceType !== 'cluster'))

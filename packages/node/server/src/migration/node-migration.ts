@@ -17,6 +17,8 @@ export interface NodeMigrationParts {
   readonly openCluster: () => Promise<NodeCluster>
   /** Opens a client of the cluster from which topics are copied. Null if the node does not know one. */
   readonly openSource: (() => Promise<Client>) | null
+  /** Changes when `openSource` would use other settings. Null if they are fixed. */
+  readonly sourceVersion: (() => Promise<string>) | null
 }
 
 const CHECK_INTERVAL_US = 1_000_000
@@ -25,10 +27,17 @@ const STILL_MS = 60_000
 const WITHOUT_SOURCE =
   'This node leads copies of topics of another cluster, but has no migration.source.config, so they are stalled. Set it and restart the node.'
 
-interface Running {
+/** What is replaced when the settings for the source change. */
+interface Link {
   readonly source: Client
-  readonly target: Client
+  readonly version: string | undefined
   readonly mirror: Mirror
+}
+
+interface Running {
+  link: Link
+  readonly connect: () => Promise<Link>
+  readonly target: Client
   readonly follower: Follower
   readonly clients: ClientActivity
 }
@@ -55,7 +64,7 @@ export class NodeMigration {
 
   view(): NodeCopies {
     const { running, problem } = this
-    const copies = running?.mirror.status() ?? []
+    const copies = running?.link.mirror.status() ?? []
     return { node: this.parts.broker.config.nodeId, problem: problem ?? running?.follower.problem ?? this.idle, copies }
   }
 
@@ -114,29 +123,48 @@ export class NodeMigration {
     this.bytesPerSecond = copyBytesPerSecond(layered(...changed, config.properties))
     this.running ??= await this.begin()
     this.running.clients.look()
+    if (isFailing(this.running)) await this.reconnect(this.running)
+  }
+
+  /** The follower stays, because it remembers which ACLs the source had. */
+  private async reconnect(running: Running): Promise<void> {
+    const former = running.link
+    if ((await this.parts.sourceVersion?.()) === former.version) return
+    running.link = await running.connect()
+    former.mirror.stop()
+    this.parts.world.log.info({}, 'migration.source.config has changed; reconnecting to the source cluster')
+    await former.source.close({ timeoutMs: 0 })
   }
 
   private async begin(): Promise<Running> {
-    const { world, broker, fetchedBytes, openCluster, openSource } = this.parts
+    const { world, broker, fetchedBytes, openCluster, openSource, sourceVersion } = this.parts
     const [{ Mirror, Follower }, cluster] = await Promise.all([mirrorModule.get(), openCluster()])
-    const source = await (openSource as () => Promise<Client>)()
-    const target = cluster.client({ clientId: 'migration' })
     const { clock } = cluster
     const bytesPerSecond = (): number => this.bytesPerSecond
     const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
     // An operator who sets a limit has decided what the copies may take.
     const isThrottled = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
     const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
-    const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, isThrottled })
+    const connect = async (): Promise<Link> => {
+      const version = await sourceVersion?.()
+      const source = await (openSource as () => Promise<Client>)()
+      const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, isThrottled })
+      return { source, version, mirror }
+    }
+    const link = await connect()
+    const target = cluster.client({ clientId: 'migration' })
     const follower = new Follower({
       clock,
       log: world.log,
-      source,
+      get source() {
+        return running.link.source
+      },
       target,
       copies: () => this.copies,
       followsGroups: () => this.follows,
     })
-    return { source, target, mirror, follower, clients }
+    const running: Running = { link, connect, target, follower, clients }
+    return running
   }
 
   /** The leader of the first partition that has one does what only one node should do. */
@@ -152,10 +180,17 @@ export class NodeMigration {
     const { running } = this
     this.running = null
     if (running === null) return
-    running.mirror.stop()
+    running.link.mirror.stop()
     running.follower.stop()
-    await Promise.all([running.source.close({ timeoutMs: 0 }), running.target.close({ timeoutMs: 0 })])
+    await Promise.all([running.link.source.close({ timeoutMs: 0 }), running.target.close({ timeoutMs: 0 })])
   }
+}
+
+/** A stopped copy is no failure that other settings could end. */
+function isFailing({ link, follower }: Running): boolean {
+  return (
+    follower.problem !== null || link.mirror.status().some((one) => one.problem !== null && one.state !== 'stopped')
+  )
 }
 
 /** Names one copy that has stopped, is stalled or lacks records; null if there is none. Transient failures are left to `/migration`. */
@@ -178,13 +213,4 @@ function troubleOf({
   if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
   if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} is stalled: ${problem}.` }]
   return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
-}
-
-/** How to open the client of the source that this file of client settings describes; null without a file. */
-export function sourceIn(file: string | undefined): (() => Promise<Client>) | null {
-  if (file === undefined || file.trim() === '') return null
-  return async () => {
-    const { connectionOptions, createClient } = await import('@millrace/client')
-    return createClient({ clientId: 'millrace-migration', ...(await connectionOptions(file.trim())) })
-  }
 }
