@@ -1,4 +1,4 @@
-import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
+import type { PartitionOrigin, SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import type { Config } from './config.ts'
 import type { Indices, Notes } from './indices.ts'
 import type { Target } from './targets.ts'
@@ -9,18 +9,28 @@ const TOPIC_IDS = 'topic_ids'
 /**
  * The IDs of documents whose records have no key: topic+partition+offset. A recreated topic reuses these, so the index stores the first topic
  * of each name, and documents of later ones end with their topic ID. An index without the entry has its documents from the current topic.
+ * A record that a migration has copied keeps the ID that it had in its origin.
  */
 export class OffsetIds {
   private readonly indices: Indices
   private readonly context: SinkContext<Config>
   /** The partition of a recreated topic is a different object. */
   private readonly topicIds = new WeakMap<TopicPartition, string>()
+  private readonly origins = new WeakMap<TopicPartition, PartitionOrigin | null>()
+  /** The partitions whose origin is from before their promotion. */
+  private unpromoted: TopicPartition[] = []
   /** By index and topic. It restores the entry in a recreated index, or where another task has overwritten it. */
   private readonly firstIds = new Map<string, string>()
 
   constructor(indices: Indices, context: SinkContext<Config>) {
     this.indices = indices
     this.context = context
+  }
+
+  /** Call it for each batch: a copy may have been promoted, so that the records are its own. */
+  doubtOrigins(): void {
+    for (const source of this.unpromoted) this.origins.delete(source)
+    this.unpromoted = []
   }
 
   /** Call it before anything that can take long, during which another topic can get the name. */
@@ -32,7 +42,20 @@ export class OffsetIds {
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
     const own = this.topicIds.get(source) as string
     const id = `${source.topic}+${source.partition}+${offset}`
-    return (await this.firstId(target, source.topic, own)) === own ? id : `${id}+${own}`
+    const first = await this.firstId(target, source.topic, own)
+    if (first === own) return id
+    const origin = await this.originOf(source)
+    const topicId = origin !== null && offset < origin.endOffset ? origin.id : own
+    return topicId === first ? id : `${id}+${topicId}`
+  }
+
+  private async originOf(source: TopicPartition): Promise<PartitionOrigin | null> {
+    const known = this.origins.get(source)
+    if (known !== undefined) return known
+    const origin = await this.context.origin(source)
+    this.origins.set(source, origin)
+    if (origin?.endOffset === Number.POSITIVE_INFINITY) this.unpromoted.push(source)
+    return origin
   }
 
   private async firstId(target: Target, topic: string, own: string): Promise<string> {

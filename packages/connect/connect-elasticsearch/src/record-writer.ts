@@ -22,6 +22,7 @@ export class RecordWriter {
   private readonly server: SearchServer
   private readonly indices: Indices
   private readonly versions: Versions
+  private readonly ids: OffsetIds
   private readonly changes: Changes
   private readonly bulk: BulkWriter
   /** Records that are stored or skipped. */
@@ -39,17 +40,19 @@ export class RecordWriter {
     this.server = new SearchServer(config, signal)
     this.indices = new Indices(this.server, context)
     this.versions = new Versions(this.indices, context)
-    const { indices, versions } = this
+    this.ids = new OffsetIds(this.indices, context)
+    const { indices, versions, ids } = this
     this.changes = new Changes(config, {
       targets: new Targets(config),
       indices,
       versions,
-      ids: new OffsetIds(indices, context),
+      ids,
     })
     this.bulk = new BulkWriter(this.server, context)
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
+    this.ids.doubtOrigins()
     const open = (): readonly SinkRecord[] => records.filter((record) => !this.done.has(record))
     for (let left = open(); left.length > 0; left = open()) await this.writeOnce(left)
     for (const { source, offset } of records) this.highest.set(source, Math.max(offset, this.highest.get(source) ?? 0))

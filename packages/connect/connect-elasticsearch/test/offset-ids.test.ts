@@ -40,6 +40,21 @@ describe.each<{ index: string; settings: Properties }>([
     expect(stored()).toEqual(['events+0+0 of first', 'events+0+0+second of second', 'events+0+0+third of third'])
   })
 
+  it('has each record of a migrated topic once, and keeps those that a failover has lost', async () => {
+    await using before = await start('first')
+    for (const text of ['a', 'b', 'lost']) await put(before, text)
+    let endOffset = Number.POSITIVE_INFINITY
+    const options = { topics: { events: { id: 'copy', partitions: 1 } }, origin: () => ({ id: 'first', endOffset }) }
+    // The second task repeats the first one, which runs through the promotion.
+    for (let task = 0; task < 2; task++) {
+      await using after = await runSink(elasticsearchSink, { 'connection.url': cluster.url, ...settings }, options)
+      for (const text of ['a', 'b']) await put(after, text)
+      endOffset = 2
+      await put(after, 'new')
+    }
+    expect(stored()).toEqual(['events+0+0 a', 'events+0+1 b', 'events+0+2 lost', 'events+0+2+copy new'])
+  })
+
   it('gets no second document for a record that a released version has stored', async () => {
     cluster.documents.set(`${index}/events+0+0`, { version: 0, document: { text: 'old' } })
     await store('first', 'old')

@@ -128,6 +128,13 @@ export interface TopicDescription {
   readonly partitions: number
 }
 
+/** The topic of another cluster from which `millrace migrate` has copied the first records of a partition, with their offsets. */
+export interface PartitionOrigin {
+  readonly id: string
+  /** Records from this offset on are not the origin's, although it may have had such offsets before a failover. Infinite until the copy is promoted. */
+  readonly endOffset: number
+}
+
 export interface SinkContext<Config> extends TaskContext<Config> {
   /** Pauses the delivery of records from these partitions, or resumes it. */
   pause(partitions: readonly TopicPartition[]): void
@@ -137,6 +144,11 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   /** Reports a record that cannot be stored. Depending on the settings it goes to the dead letter queue, is skipped, or fails the task: then this rejects. */
   reject(record: SinkRecord, error: Error): Promise<void>
   topic(name: string): Promise<TopicDescription>
+  /**
+   * Null if the partition is no copy, or the end of the copied records is unknown. Call it only after finding another topic ID in the target system:
+   * it needs `DescribeConfigs` on the topic. Without that ACL, it warns and resolves with null.
+   */
+  origin(partition: TopicPartition): Promise<PartitionOrigin | null>
   /**
    * Resolves when the task is sure to still own its partitions: immediately, except after a long process pause. `put` and `flush` are called only then. A task
    * calls it again before a write that comes later, after a wait or in the background, and could overwrite what another task has written meanwhile.

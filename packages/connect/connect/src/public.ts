@@ -7,6 +7,7 @@ export type {
   ConfigProblem,
   Connector,
   Properties,
+  PartitionOrigin,
   SinkClosing,
   SinkConnector,
   SinkContext,

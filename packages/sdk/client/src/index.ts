@@ -38,6 +38,8 @@ export type {
   ScramUser,
   StoredScramCredential,
 } from './admin/scram.ts'
+export { topicOrigin } from './admin/topic-origin.ts'
+export type { TopicOrigin } from './admin/topic-origin.ts'
 export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicRef } from './admin/topics.ts'
 export { TransactionAdmin } from './admin/transactions.ts'
 export type {

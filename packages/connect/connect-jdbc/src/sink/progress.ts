@@ -43,6 +43,8 @@ export class Progress {
   private columns: readonly Column[] | null = null
   private isRefused = false
   private known = new WeakMap<TopicPartition, Noted>()
+  /** Notes that have the ID of another topic with the same name, until `inherit` has examined them. */
+  private readonly foreign = new Map<TopicPartition, Noted & { readonly applied: Applied }>()
   private readonly topicIds = new WeakMap<TopicPartition, string>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
@@ -66,20 +68,38 @@ export class Progress {
       if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
   }
 
-  /** Reads the notes of new partitions, outside of a transaction. Returns whether any of the partitions has one. */
-  async load(database: Database, sources: readonly TopicPartition[]): Promise<boolean> {
+  /** Reads the notes of new partitions, outside of a transaction. */
+  async load(database: Database, sources: readonly TopicPartition[]): Promise<void> {
     const unknown = sources.filter((source) => !this.known.has(source))
     if (unknown.length > 0 && !this.isRefused)
       await this.unlessRefused(async () => {
         this.columns = await database.target(this.table)
         for (const source of unknown) this.known.set(source, await this.read(database, source))
       })
+  }
+
+  /** A note about the origin of a migrated topic is valid up to the end of the copied records. Queries the cluster. */
+  async inherit(): Promise<void> {
+    for (const [source, { applied, committed }] of this.foreign) {
+      const origin = await this.context.origin(source)
+      this.foreign.delete(source)
+      if (origin?.id !== applied.topicId) continue
+      const [topicId, next] = [this.topicIds.get(source) ?? '', Math.min(applied.next, origin.endOffset)]
+      this.known.set(source, {
+        applied: { ...applied, topicId, next },
+        committed: Math.min(committed, origin.endOffset),
+      })
+    }
+  }
+
+  hasNote(sources: readonly TopicPartition[]): boolean {
     return sources.some((source) => (this.known.get(source)?.applied ?? null) !== null)
   }
 
   /** After a failure it is unknown whether the last transaction was committed. */
   forget(): void {
     this.known = new WeakMap()
+    this.foreign.clear()
   }
 
   async create(database: Database): Promise<void> {
@@ -198,7 +218,9 @@ export class Progress {
     for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
       for (const [committed, text] of page) {
         const applied = JSON.parse(String(text)) as Applied
-        if (applied.topicId === this.topicIds.get(source)) found = { applied, committed: Number(committed) }
+        const note = { applied, committed: Number(committed) }
+        if (applied.topicId === this.topicIds.get(source)) found = note
+        else this.foreign.set(source, note)
       }
     return found
   }

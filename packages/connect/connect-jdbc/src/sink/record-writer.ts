@@ -140,7 +140,11 @@ export class RecordWriter {
   private async attempt(database: Database, batch: Batch): Promise<void> {
     for (;;)
       try {
-        const isNoted = (await this.progress?.load(database, batch.sources)) === true
+        await this.progress?.load(database, batch.sources)
+        await this.progress?.inherit().catch((cause: unknown) => {
+          throw new Interruption('The cluster did not describe a topic.', { cause })
+        })
+        const isNoted = this.progress?.hasNote(batch.sources) === true
         const notes = await inTransaction(database, () => this.write(database, batch, isNoted))
         return this.progress?.confirm(notes)
       } catch (error) {

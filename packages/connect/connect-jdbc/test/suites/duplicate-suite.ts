@@ -77,6 +77,25 @@ export function describeDuplicates(open: () => Promise<Place>): void {
       expect(await rowsOf('cut_off')).toEqual(folders.expected)
     })
 
+    it.each([
+      ['migrated', 3],
+      ['failed_over', 2],
+    ])('is valid for the records that the topic %s shares with its origin', async (table, endOffset) => {
+      const { records, expected } = await create(table, [1, 2, 3, 4, 5])
+      // Without log positions, only offsets reveal a duplicate.
+      const all = records.map((record) => withSource(record, { connector: 'other' }))
+      await using before = await runSink(jdbcSink, config('insert'))
+      await before.put(from(0, all.slice(0, 3)))
+      const topic = all[0]?.topic ?? ''
+      await using after = await runSink(jdbcSink, config('insert'), {
+        topics: { [topic]: { id: 'copy', partitions: 1 } },
+        origin: () => ({ id: `id-of-${topic}`, endOffset }),
+      })
+      await after.put(from(1, [...all.slice(1, endOffset), ...all.slice(3)]))
+      expect(after.rejected).toEqual([])
+      expect(await rowsOf(table)).toEqual(expected)
+    })
+
     it('forgets a time of the future, so that a restored source can use its positions again', async () => {
       const { records, expected } = await create('clock_ahead', [1, 2, 3])
       await using run = await runSink(jdbcSink, config())

@@ -1,5 +1,5 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import type { Properties, SinkConnector, SinkContext, TopicDescription } from '../connector.ts'
+import type { PartitionOrigin, Properties, SinkConnector, SinkContext, TopicDescription } from '../connector.ts'
 import { type Data, type Header, NOTHING, type SinkOffset, type SinkRecord, type TopicPartition } from '../record.ts'
 import { placeKey } from '../settings/map-key.ts'
 import { SinkDelivery } from '../tasks/sink-delivery.ts'
@@ -8,6 +8,8 @@ import { type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts
 export interface SinkRunOptions extends HarnessOptions {
   /** The topic descriptions that tasks get. Default: any name is a topic with one partition. */
   readonly topics?: Readonly<Record<string, TopicDescription>>
+  /** The origins that tasks get. Default: no partition is a copy. */
+  readonly origin?: (partition: TopicPartition) => PartitionOrigin | null
 }
 
 /** A record for a sink. What is missing is filled in: partition 0, the next offset, the current time, no key and no headers. */
@@ -66,6 +68,7 @@ export async function runSink<Keys extends ConfigKeys>(
     seek: (position: SinkOffset) => void sought.push(position),
     reject: async (record: SinkRecord, error: Error) => void rejected.push({ record, error }),
     topic: async (name: string) => options.topics?.[name] ?? { id: `id-of-${name}`, partitions: 1 },
+    origin: async (partition: TopicPartition) => options.origin?.(partition) ?? null,
     // The test decides when it calls `flush`.
     requestCommit: () => undefined,
     certainty: async () => undefined,

@@ -12,6 +12,7 @@ import { pause } from '../pause.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
 import { placeKey } from '../settings/map-key.ts'
 import type { DeadLetters } from './dead-letters.ts'
+import { partitionOrigin } from './partition-origin.ts'
 import type { SinkConversion } from './sink-conversion.ts'
 import { type SinkItem, SinkDelivery } from './sink-delivery.ts'
 
@@ -243,6 +244,7 @@ export class SinkLoop<Config> {
         const { topicId: id, partitions } = await client.admin.describeTopic(name)
         return { id, partitions: partitions.length }
       },
+      origin: (partition: TopicPartition) => partitionOrigin({ admin: client.admin, log: context.log }, partition),
       requestCommit: () => this.commitRequest.abort(),
       certainty: () => this.delivery.certainty(),
     })

@@ -4,6 +4,7 @@
 // A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
 // then the bits. The number reveals pages that were deleted.
 import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
+import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
@@ -141,10 +142,11 @@ export class SentOffsets {
 
   /** The ID that the dead letter topic had before `millrace migrate`, which keeps offsets. Null until its progress is promoted, and so complete. */
   private async formerId(): Promise<string | null> {
-    const check = 'check whether its topics were migrated'
-    if ((await configOf(this.call, this.name, check))?.get('mirror.promoted') !== 'true') return null
-    const [topicId = ''] = ((await configOf(this.call, this.source.name, check))?.get('mirror.source') ?? '').split(':')
-    return topicId === '' || topicId === this.source.topicId ? null : topicId
+    const originOf = async (topic: string): Promise<TopicOrigin | null> =>
+      topicOrigin((await configOf(this.call, topic, 'check whether its topics were migrated')) ?? new Map())
+    if ((await originOf(this.name))?.isPromoted !== true) return null
+    const topicId = (await originOf(this.source.name))?.topicId ?? null
+    return topicId === this.source.topicId ? null : topicId
   }
 
   private async checkRetention(): Promise<void> {

@@ -1,19 +1,14 @@
 // `millrace migrate` copies topics and group offsets unchanged, but each copy has a new topic ID. The commits of a migrated application still name
 // the former IDs, and would look like those of topics that were deleted and recreated.
 import { MillraceError } from '@millrace/base'
-import type { Client, NewOffset } from '@millrace/client'
+import { type Client, type NewOffset, type TopicOrigin, topicOrigin } from '@millrace/client'
 import { aboutIn, metadataOf, timesIn } from './offset-metadata.ts'
-
-interface Origin {
-  readonly topicId: string
-  readonly isPromoted: boolean
-}
 
 /** Which topics of another cluster the topics of an application are copies of. Local state is not translated: it is restored from the copies. */
 export class TopicOrigins {
   private readonly client: Client
   private readonly application: string
-  private readonly origins = new Map<string, Promise<Origin | null>>()
+  private readonly origins = new Map<string, Promise<TopicOrigin | null>>()
 
   constructor(client: Client, application: string) {
     this.client = client
@@ -43,15 +38,14 @@ export class TopicOrigins {
         })
   }
 
-  private originOf(topic: string): Promise<Origin | null> {
+  private originOf(topic: string): Promise<TopicOrigin | null> {
     const origin = this.origins.get(topic) ?? this.read(topic)
     this.origins.set(topic, origin)
     return origin
   }
 
-  private async read(topic: string): Promise<Origin | null> {
+  private async read(topic: string): Promise<TopicOrigin | null> {
     const settings = new Map((await this.client.admin.topicConfigs(topic)).map(({ name, value }) => [name, value]))
-    const [topicId = ''] = (settings.get('mirror.source') ?? '').split(':')
-    return topicId === '' ? null : { topicId, isPromoted: settings.get('mirror.promoted') === 'true' }
+    return topicOrigin(settings)
   }
 }

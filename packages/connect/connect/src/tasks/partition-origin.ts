@@ -1,0 +1,20 @@
+import type { Logger } from '@millrace/base'
+import { type Admin, isAuthorizationError, topicOrigin } from '@millrace/client'
+import type { PartitionOrigin } from '../connector.ts'
+import type { TopicPartition } from '../record.ts'
+
+/** See `SinkContext.origin`. A sink whose topic was recreated asks too, and must keep running with its usual ACLs. */
+export async function partitionOrigin(
+  { admin, log }: { readonly admin: Admin; readonly log: Logger },
+  { topic, partition }: TopicPartition,
+): Promise<PartitionOrigin | null> {
+  const settings = await admin.topicConfigs(topic).catch((error: unknown) => {
+    if (!isAuthorizationError(error)) throw error
+    log.warn({ topic, error }, 'cannot check whether the topic was migrated; redelivered records can be stored twice')
+    return []
+  })
+  const origin = topicOrigin(new Map(settings.map(({ name, value }) => [name, value])))
+  if (origin === null) return null
+  const endOffset = origin.isPromoted ? (origin.endOffsets[partition] ?? null) : Number.POSITIVE_INFINITY
+  return endOffset === null ? null : { id: origin.topicId, endOffset }
+}
