@@ -1,5 +1,5 @@
 // Lets the shop of examples/shop live through events on a secured cluster, under load, with a verdict from its ledger after each.
-// Takes about 15 minutes for all events, and needs PostgreSQL.
+// Takes up to half an hour for all events, and needs PostgreSQL.
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import type { ShopEvent } from './event.ts'
