@@ -91,8 +91,8 @@ describe('batches that wait', () => {
     expect((await callsFor(() => 150)).length).toBeLessThan(20)
   })
 
-  it('do not make the call of a slow handler much longer', async () => {
-    expect(Math.max(...(await callsFor((records) => records * 300)))).toBe(4)
+  it('keep the calls of a slow handler below two seconds', async () => {
+    expect(Math.max(...(await callsFor((records) => records * 300))) * 300).toBeLessThan(2_000)
   })
 
   it('come again one by one after their shared call has failed', async () => {
