@@ -30,6 +30,17 @@ export async function denialFor(admin: Admin, topic: string, signal?: AbortSigna
   return null
 }
 
+/** Whether the brokers report that the user may not write to a topic. False if that is unknown, as for a topic that does not exist. */
+export async function isWriteDenied(admin: Admin, topic: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    const operations = await admin.authorizedTopicOperations(topic, { signal })
+    // The request itself needs `describe`, so a list without it is from a broker that does not report operations.
+    return operations !== null && operations.includes('describe') && !operations.includes('write')
+  } catch (error) {
+    return error instanceof AuthorizationError
+  }
+}
+
 function isUnknownTopic(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

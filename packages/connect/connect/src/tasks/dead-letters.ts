@@ -29,6 +29,7 @@ export class DeadLetters {
   private readonly topic: string
   private creating: Promise<void> | null = null
   private readonly open = new Set<Promise<unknown>>()
+  private denial: Error | null = null
 
   constructor(parts: DeadLetterParts) {
     this.parts = parts
@@ -46,17 +47,23 @@ export class DeadLetters {
     this.open.add(writing)
     try {
       await writing
+    } finally {
       this.open.delete(writing)
-    } catch (problem) {
-      // A denied write stays, so that `flush` rejects even if the connector has caught this error.
-      if (!isAccessError(problem)) this.open.delete(writing)
-      throw problem
     }
+  }
+
+  /** `write` for a record that the connector has taken. It may catch the error and go on, so after a denial every `flush` rejects. */
+  async writeTaken(record: ConsumedRecord, error: unknown): Promise<void> {
+    await this.write(record, error).catch((problem: unknown) => {
+      if (isAccessError(problem)) this.denial ??= problem as Error
+      throw problem
+    })
   }
 
   /** Resolves when all records are in the queue. Rejects if one could not be written: then its offset must not be committed. */
   async flush(): Promise<void> {
     await Promise.all(this.open)
+    if (this.denial !== null) throw this.denial
   }
 
   private async writeOne({ key, value, headers, timestamp, ...record }: ConsumedRecord, error: unknown): Promise<void> {

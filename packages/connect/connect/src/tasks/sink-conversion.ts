@@ -38,7 +38,7 @@ export class SinkConversion {
     const { source, offset } = record
     this.parts.errors.giveUp(error, { ...source, offset }, record)
     const original = this.originals.get(record)
-    if (original !== undefined) await this.parts.deadLetters.write(original, error)
+    if (original !== undefined) await this.parts.deadLetters.writeTaken(original, error)
   }
 
   private remember(record: SinkRecord | null, original: ConsumedRecord): SinkRecord | null {

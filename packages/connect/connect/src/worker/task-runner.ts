@@ -1,13 +1,20 @@
 import { exponentialBackoff, type Logger } from '@millrace/base'
-import { isAccessError } from '@millrace/client'
+import { AuthorizationError, findAuthorizationError, isAccessError } from '@millrace/client'
 import type { Properties } from '../connector.ts'
 import { DENIED_BACKOFF_MAX_MS } from '../denials.ts'
 import { pause } from '../pause.ts'
 import { validConfig } from '../settings/config-values.ts'
 import type { RunState, Status } from '../state/status-store.ts'
+import { isWriteDenied } from '../topics.ts'
 import { SinkRun } from './sink-run.ts'
 import { SourceRun } from './source-run.ts'
-import { type TaskCounts, type TaskResources, type TaskRunParts, WorkerContext } from './task-context.ts'
+import {
+  type RunResources,
+  type TaskCounts,
+  type TaskResources,
+  type TaskRunParts,
+  WorkerContext,
+} from './task-context.ts'
 
 const RESTART_MS = { first: 1_000, max: 300_000 }
 /** A task that has run this long is treated as healthy: its backoff is reset. */
@@ -105,10 +112,14 @@ export class TaskRunner {
 
   /** Never rejects. */
   private async keepRunning(stored: Properties, signal: AbortSignal): Promise<void> {
+    let last: { readonly error: unknown; readonly atMs: number } | null = null
     for (let failures = 0; !signal.aborted;) {
       const begunMs = Date.now()
-      const error = await this.runOnce(stored, { signal, isProved: failures === 0 })
+      // The task may no longer need what it was denied, so it runs again after the longest backoff in any case.
+      const lastError: unknown = last !== null && begunMs - last.atMs < RESTART_MS.max ? last.error : null
+      const error = await this.runOnce(stored, { signal, isProved: failures === 0, lastError })
       if (signal.aborted) return
+      if (error !== lastError) last = { error, atMs: Date.now() }
       failures = Date.now() - begunMs > HEALTHY_AFTER_MS ? 1 : failures + 1
       this.failures++
       const max = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : RESTART_MS.max
@@ -124,7 +135,7 @@ export class TaskRunner {
   /** Resolves with the error that ended the run. */
   private async runOnce(
     stored: Properties,
-    { signal, isProved }: { signal: AbortSignal; isProved: boolean },
+    { signal, isProved, lastError }: { signal: AbortSignal; isProved: boolean; lastError: unknown },
   ): Promise<unknown> {
     this.detail = undefined
     const gauges = new Map<string, number>()
@@ -151,7 +162,8 @@ export class TaskRunner {
     }
     try {
       const { counts } = this
-      await runTask({ connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, report }, resources)
+      const run = { connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, report }
+      await runTask(run, resources, lastError)
       return new Error('The task stopped unexpectedly.')
     } catch (error) {
       return error
@@ -184,8 +196,8 @@ export class TaskRunner {
   }
 }
 
-/** Resolves when the signal was aborted and the task has stopped. Rejects with the error that ended it. */
-async function runTask(run: TaskRunParts, resources: TaskResources): Promise<void> {
+/** Resolves when the signal was aborted and the task has stopped. Rejects with the error that ended it, or with that of the last run if it still applies. */
+async function runTask(run: TaskRunParts, resources: TaskResources, lastError: unknown): Promise<void> {
   const properties = await resources.providers.resolve(run.stored)
   const name = properties['connector.class'] ?? ''
   const connector = await resources.plugins.find(name)
@@ -195,6 +207,7 @@ async function runTask(run: TaskRunParts, resources: TaskResources): Promise<voi
   const context = new WorkerContext(run, { config, properties, budget: resources.budget })
   await using connection = await resources.connections.open(connector, properties)
   const own = { ...resources, clients: connection.clients, registries: connection.registries }
+  if (await isStillDenied(lastError, own, run.ending.signal)) throw lastError
   const leave = resources.budget.join()
   try {
     if (connector.kind === 'source') await new SourceRun(run, own, context).run(connector)
@@ -202,6 +215,19 @@ async function runTask(run: TaskRunParts, resources: TaskResources): Promise<voi
   } finally {
     leave()
   }
+}
+
+/** A run that is denied one topic would write the uncommitted records of its other topics again, at each retry until the grant. */
+async function isStillDenied(error: unknown, resources: RunResources, signal: AbortSignal): Promise<boolean> {
+  const denial = findAuthorizationError(error)
+  if (!(denial instanceof AuthorizationError)) return false
+  for (const { resourceType, resourceName, operation } of denial.missing) {
+    if (resourceType !== 'topic' || operation !== 'write') continue
+    const isOffsets = resourceName === resources.offsets.topic.topic
+    const { admin } = isOffsets ? resources.client : resources.clients.producer
+    if (await isWriteDenied(admin, resourceName, signal)) return true
+  }
+  return false
 }
 
 /** The error with its causes, as consoles show it. */
