@@ -29,7 +29,9 @@ test('a node acts for a user with the rights of this user at this address, on al
     ),
   )
   expect((await alice.admin.listTopics()).map(({ name }) => name)).toStrictEqual(['orders'])
-  await expect(producer.send({ topic: 'salaries', value: 'x' })).rejects.toThrow(/authoriz/i)
+  await expect(producer.send({ topic: 'salaries', value: 'x' })).rejects.toThrow(
+    'millrace acl add --user alice --topic salaries',
+  )
   const elsewhere = inside.clientAs({ ...ALICE, host: '192.0.2.8' })
   expect(await elsewhere.admin.listTopics()).toStrictEqual([])
   await Promise.all([alice, elsewhere].map((client) => client.close()))

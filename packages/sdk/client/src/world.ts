@@ -6,6 +6,8 @@ import type { TlsConnector } from './security/tls.ts'
  * run it on virtual time.
  */
 export interface ClientWorld {
+  /** The principal of all connections, if it does not come from the client's credentials, as inside a node. It is used only in messages. */
+  readonly principal?: string | undefined
   /** Milliseconds of a monotonic clock. */
   now(): number
   /** Milliseconds since the Unix epoch. */

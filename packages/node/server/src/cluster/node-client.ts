@@ -12,10 +12,12 @@ import {
 
 /** The environment of an embedded client: it has the clock and the timers of the node, and reaches the brokers by `streams`. */
 export class NodeClientWorld implements ClientWorld {
+  readonly principal: string | undefined
   private readonly world: World
   private readonly streams: NodeConnector
 
-  constructor(world: World, streams: NodeConnector) {
+  constructor(world: World, streams: NodeConnector, principal?: string) {
+    this.principal = principal
     this.world = world
     this.streams = streams
   }

@@ -44,7 +44,7 @@ export class NodeCluster {
   /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. Nodes of older releases reject its connections. */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name
-    return this.clientOver(this.broker.nodeStreams.as({ name, host }), options)
+    return this.clientOver(this.broker.nodeStreams.as({ name, host }), options, `${principal.type}:${principal.name}`)
   }
 
   /**
@@ -70,8 +70,8 @@ export class NodeCluster {
     return new NodeClientWorld(this.world, this.broker.nodeStreams)
   }
 
-  private clientOver(streams: NodeConnector, options: Partial<ClientOptions>): Client {
+  private clientOver(streams: NodeConnector, options: Partial<ClientOptions>, principal?: string): Client {
     const bootstrap = [addressText(this.broker.context.config.peerAddress)]
-    return new NodeClientWorld(this.world, streams).client({ bootstrap, ...options })
+    return new NodeClientWorld(this.world, streams, principal).client({ bootstrap, ...options })
   }
 }

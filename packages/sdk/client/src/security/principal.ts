@@ -1,3 +1,4 @@
+import type { ClientWorld } from '../world.ts'
 import type { Authenticator } from './sasl.ts'
 import type { TlsConnector } from './tls.ts'
 
@@ -8,8 +9,10 @@ import type { TlsConnector } from './tls.ts'
 export function principal(credentials: {
   readonly authenticator: Authenticator | null
   readonly tls: TlsConnector | null
+  readonly world?: Pick<ClientWorld, 'principal'>
 }): string | null {
-  const { authenticator, tls } = credentials
+  const { authenticator, tls, world } = credentials
+  if (world?.principal !== undefined) return world.principal
   const user =
     authenticator !== null ? authenticator.user() : tls?.hasCertificate === true ? tls.subject() : 'ANONYMOUS'
   return user === null ? null : `User:${user}`
