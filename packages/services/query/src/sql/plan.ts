@@ -1,5 +1,5 @@
 import { byLikeness, MillraceError, nearestName } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import { AuthorizationError, type Client } from '@millrace/client'
 import { timeIn } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
 import { type OffsetRange, offsetsIn, rangesOf } from '../reading/ranges.ts'
@@ -69,7 +69,14 @@ const ONE_QUERY = 'Write one statement that begins with select, with or values. 
 
 async function checkTopic(client: Client, name: string, sql: string): Promise<void> {
   const names = (await client.admin.listTopics()).map((topic) => topic.name)
-  if (!names.includes(name)) throw unknownTopic(name, names)
+  if (!names.includes(name)) {
+    // A listing omits the topics that the user may not describe.
+    const denial = await client.admin.describeTopic(name).then(
+      () => null,
+      (error: unknown) => (error instanceof AuthorizationError ? error.needing('read') : null),
+    )
+    throw unknownTopic(name, names, denial)
+  }
   const twin = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase() && sql.includes(one))
   if (twin !== undefined)
     throw new MillraceError('REQUEST_REFUSED', `SQL cannot distinguish the topics ${name} and ${twin}.`, {
@@ -77,10 +84,12 @@ async function checkTopic(client: Client, name: string, sql: string): Promise<vo
     })
 }
 
-function unknownTopic(name: string, names: readonly string[]): Error {
+function unknownTopic(name: string, names: readonly string[], denial: Error | null): Error {
   const nearest = nearestName(name, names)
   const similar = [...new Set([...(nearest === null ? [] : [nearest]), ...byLikeness(name, names)])].slice(0, 3)
-  return new MillraceError('REQUEST_REFUSED', `There is no topic ${name}.`, {
+  const hidden = denial === null ? '.' : `, or you may not see it: ${denial.message}`
+  return new MillraceError('REQUEST_REFUSED', `There is no topic ${name}${hidden}`, {
+    ...(denial !== null && { cause: denial }),
     fix:
       similar.length === 0
         ? 'The cluster has no topics that you may read.'
