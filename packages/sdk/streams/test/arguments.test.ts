@@ -85,3 +85,7 @@ it('takes an object of a class, with fields of its own, as a process', () => {
   orders.keyBy(({ id }) => id).aggregate('count', { n: count() }, { ttl: '1d' })
   expect(warnings).toEqual([])
 })
+
+it('rejects options in the place of the format of an output', () => {
+  expect(() => orders.to('out', loose({ value: json() }))).toThrow('the values of out is not a format')
+})

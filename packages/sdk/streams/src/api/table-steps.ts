@@ -1,4 +1,4 @@
-import type { argument } from '@millrace/base'
+import { type argument, MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, optionsOf } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
@@ -99,6 +99,12 @@ function readResults<K, R>(read: TableReader<K, States>, result: (states: States
 /** Writes rows to an output topic. */
 export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
   const formats = { key: key as Format<unknown>, value: value as Format<unknown> }
+  // Every result would fail, and `onError` could skip them all.
+  for (const [part, format] of Object.entries(formats))
+    if (!['encode', 'decode'].some((method) => method in Object(format)))
+      throw new MillraceError('CONFIG_INVALID', `to: what is given for the ${part}s of ${topic} is not a format`, {
+        fix: 'Write to(topic, valueFormat, { key: keyFormat }), with formats such as json().',
+      })
   builder.add({
     kind: 'sink',
     name: builder.freeName(`write ${topic}`),
