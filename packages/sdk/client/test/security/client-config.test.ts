@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { clientConfig, createClient } from '../../src/index.ts'
+import { clientConfig, connectionOptions, createClient } from '../../src/index.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -160,4 +160,11 @@ it('a misspelled security.protocol does not mean a connection without encryption
     message: 'securty.protocol is unknown',
     fix: 'Did you mean security.protocol?',
   })
+})
+
+it('connection options need the addresses, and null stands for no security', async () => {
+  await expect(connectionOptions({ 'client.id': 'billing' })).rejects.toThrow('bootstrap.servers is missing')
+  const connection = await connectionOptions({ 'bootstrap.servers': 'a:1, b:2' })
+  expect(connection).toEqual({ bootstrap: ['a:1', 'b:2'] })
+  await createClient({ ...connection, tls: null, sasl: null }).close()
 })
