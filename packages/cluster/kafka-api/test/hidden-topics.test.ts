@@ -106,11 +106,11 @@ test('a classic member of a consumer group is assigned the topic only once it ma
 const LEADER = { error: 0, generation: 1, protocolType: 'consumer', protocolName: 'range', skipAssignment: false }
 const MEMBERS = ['me', 'other'].map((memberId) => ({ memberId, groupInstanceId: null, metadata: subscriptionOf(BOTH) }))
 
-test('the leader of a classic group finds the topic only in its own subscription', () => {
+test('the leader of a classic group gets whole subscriptions, so that it can report a topic that it cannot assign', () => {
   const { respondWith, client } = controlled()
   respondWith({ ...LEADER, leader: 'me', memberId: 'me', members: MEMBERS })
   const { members } = client.ask(JoinGroupApi, 5, JOIN)
-  expect(members.map(({ metadata }) => subscribedTopics(metadata))).toEqual([BOTH, ['orders']])
+  expect(members.map(({ metadata }) => subscribedTopics(metadata))).toEqual([BOTH, BOTH])
 })
 
 test('a member of a classic group gets an error instead of partitions of the topic, unless it has assigned them itself', () => {

@@ -5,7 +5,7 @@ import { Operation } from '@millrace/security'
 import type { Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
-import { topicAccess, withVisibleTopics } from '../groups/topic-access.ts'
+import { topicAccess } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 
 /** The first version with a rebalance timeout. Before it, the session timeout is used. */
@@ -78,23 +78,14 @@ function failed(memberId: string, error: ErrorCode, version: number): JoinGroupR
 }
 
 /**
- * The response can come much later, so the group is authorized again for it. The leader gets the subscriptions of the others without the topics that it may
- * not describe: it could not assign these anyway. Each is logged as a denial, because their members get no partitions of it.
+ * The response can come much later, so the group is authorized again for it. The leader gets the subscriptions of the others unchanged. It must know a topic
+ * to report that it may not describe it, and to assign it once it may.
  */
 export const joinGroupAccess: Access<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
-  const { groupId, protocolType } = request
   const denial = (): JoinGroupResponse | null =>
-    permissions.mayGroup(Operation.READ, groupId) ? null : failed('', ErrorCode.GROUP_AUTHORIZATION_FAILED, version)
-  const filtered = (response: JoinGroupResponse): JoinGroupResponse => {
-    const isVisible = (topic: string): boolean => permissions.mayTopic(Operation.DESCRIBE, topic)
-    const visible = withVisibleTopics(protocolType, response.members, isVisible)
-    const members = response.members.map((member, at) =>
-      member.memberId === response.memberId
-        ? member
-        : { ...member, metadata: visible[at]?.metadata ?? member.metadata },
-    )
-    return { ...response, members }
-  }
+    permissions.mayGroup(Operation.READ, request.groupId)
+      ? null
+      : failed('', ErrorCode.GROUP_AUTHORIZATION_FAILED, version)
   const response = denial()
-  return response === null ? { complete: (joined) => denial() ?? filtered(joined) } : { response }
+  return response === null ? { complete: (joined) => denial() ?? joined } : { response }
 }

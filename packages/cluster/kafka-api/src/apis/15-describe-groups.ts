@@ -1,12 +1,16 @@
 import { ErrorCode } from '@millrace/base'
-import type { DescribeGroupResponse as GroupDescription } from '@millrace/groups'
+import {
+  CONSUMER_PROTOCOL,
+  type DescribeGroupResponse as GroupDescription,
+  topicsOfMember,
+  withoutTopics,
+} from '@millrace/groups'
 import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
 import type { DescribeGroupsRequest, DescribeGroupsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 import { type Access, GROUP_DENIED, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import { withVisibleTopics } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
@@ -98,12 +102,19 @@ function visibleMembers(
   { protocolType, members }: GroupResponse,
   isVisible: (topic: string) => boolean,
 ): GroupResponse['members'] {
-  const bytes = members.map((one) => ({ metadata: one.memberMetadata, assignment: one.memberAssignment }))
-  return withVisibleTopics(protocolType, bytes, isVisible).map(({ metadata, assignment }, at) => ({
-    ...(members[at] as GroupResponse['members'][number]),
-    memberMetadata: metadata,
-    memberAssignment: assignment,
-  }))
+  // The bytes of other protocols are opaque.
+  if (protocolType !== CONSUMER_PROTOCOL) return members
+  const bytesOf = (member: GroupResponse['members'][number]) => ({
+    metadata: member.memberMetadata,
+    assignment: member.memberAssignment,
+  })
+  const topics = new Set(members.flatMap((member) => topicsOfMember(bytesOf(member))))
+  const hidden = new Set([...topics].filter((topic) => !isVisible(topic)))
+  if (hidden.size === 0) return members
+  return members.map((member) => {
+    const { metadata, assignment } = withoutTopics(bytesOf(member), hidden)
+    return { ...member, memberMetadata: metadata, memberAssignment: assignment }
+  })
 }
 
 function deniedGroup(groupId: string): GroupResponse {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Admin,
   type Client,
+  type ConnectionOptions,
   createClientIn,
   type Format,
   isAuthorizationError,
@@ -23,14 +24,16 @@ const PATIENT = { timeout: 60_000 }
 let users = 0
 
 /** A new user with `read` on a new topic and on a group, which both have its name. The topic has one record. */
-async function reader(): Promise<{ name: string; client: Client; warnings: string[] }> {
+async function reader(
+  options: Partial<ConnectionOptions> = {},
+): Promise<{ name: string; client: Client; warnings: string[] }> {
   const name = `user${++users}`
   await admin.createTopic({ name })
   await cluster.send(name, [{ value: 'first' }])
   const { connection } = await cluster.addApplication({ user: name, kind: 'consumer', topics: [name], group: name })
   const warnings: string[] = []
   const warn = (_code: string, message: string): void => void warnings.push(message)
-  const client = createClientIn({ ...PROCESS, warn }, { ...connection, connectTimeoutMs: 60_000 })
+  const client = createClientIn({ ...PROCESS, warn }, { ...connection, connectTimeoutMs: 60_000, ...options })
   onTestFinished(() => client.close())
   return { name, client, warnings }
 }
@@ -107,6 +110,21 @@ test('a consumer warns when a topic no longer matches its pattern because it is 
   await expect.poll(() => warnings.join(), PATIENT).toContain(`--topic ${name} --allow read`)
   await consumer.close()
   await stopped
+})
+
+test('the leader of a classic group names a topic that it cannot assign, and assigns it after the grant', async () => {
+  const [leader, other] = [await reader({ metadataMaxAgeMs: 500 }), await reader()]
+  const group = leader.name
+  await cluster.addApplication({ user: other.name, kind: 'consumer', topics: [other.name], group })
+  const read: string[] = []
+  for (const [at, { name, client }] of [leader, other].entries()) {
+    const consumer = client.consumer({ group, topics: [name], protocol: 'classic' })
+    void consumer.run(({ topic }) => void read.push(topic))
+    await cluster.stable(group, { members: at + 1 })
+  }
+  expect(leader.warnings.join()).toContain(`--user ${leader.name} --topic ${other.name} --allow describe`)
+  await cluster.addApplication({ user: leader.name, kind: 'consumer', topics: [other.name] })
+  await expect.poll(() => new Set(read), PATIENT).toEqual(new Set([leader.name, other.name]))
 })
 
 test('a worker with only read permissions serves a group that has started, and stops at a new partition', async () => {

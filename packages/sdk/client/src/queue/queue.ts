@@ -153,9 +153,10 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await member.check()
     await subscribed.checkAccess(this.options.group, stopped)
     await attempts.check()
-    await config.start()
     const topics = await subscribed.names()
+    // This comes first, so that a denial names the one ACL that suffices for both.
     await this.earliest?.prepare(topics)
+    await config.start()
     if (stopped.aborted) return
     member.subscribe(topics)
     const following = subscribed.follow(topics, stopped, (names) => member.subscribe(names))
