@@ -25,7 +25,7 @@ describe('events at once', () => {
   })
 
   it('follow from the seed', () => {
-    const pairs = (seed: number): unknown[] => randomPairs(seed).take(5).toArray()
+    const pairs = (seed: number): unknown[] => [...randomPairs(seed, 5)]
     expect(pairs(1)).toEqual(pairs(1))
     expect(pairs(1)).not.toEqual(pairs(2))
   })

@@ -86,7 +86,7 @@ class Pipeline implements AsyncDisposable {
   /** Gives each connector one more number, and the sink also a poison record. */
   async feed(subjectTopic = `in${this.id}`): Promise<void> {
     const value = String(++this.numbers.available)
-    const { admin } = schemaRegistry({ url: cluster.registry as string, connection: cluster.connection })
+    const { admin } = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
     // Each subject has a schema of its own, because a user may read a schema through any subject that has it.
     const schema = JSON.stringify({ type: 'string', 'connect.doc': subjectTopic })
     const header = Buffer.alloc(6)
@@ -133,7 +133,7 @@ class Pipeline implements AsyncDisposable {
         // A member that is denied its group cannot leave it, so its successor waits for its session to expire.
         'session.timeout.ms': '10000',
         'metadata.max.age.ms': '1000',
-        'schema.registry.url': cluster.registry as string,
+        'schema.registry.url': cluster.registry,
         'exactly.once.source.support': this.setup === 'one user, at least once' ? 'disabled' : 'enabled',
       }),
     })

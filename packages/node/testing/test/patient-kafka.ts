@@ -1,11 +1,11 @@
+import type { ConnectionOptions } from '@millrace/client'
 import { Kafka, type KafkaConfig, logLevel } from 'kafkajs'
-import type { TestCluster } from '../src/index.ts'
 
 const RETRY = { initialRetryTime: 50, maxRetryTime: 1_000, retries: 1_000 }
 
 /** kafkajs waits a second for a connection, and a consumer stops after five failures. Nothing is wrong then if the machine is busy. */
 export function patientKafka(
-  { bootstrap, connection }: { readonly bootstrap: readonly string[] } & Partial<Pick<TestCluster, 'connection'>>,
+  { bootstrap, connection }: { readonly bootstrap: readonly string[]; readonly connection?: ConnectionOptions },
   more: Partial<KafkaConfig> = {},
 ): Kafka {
   const timeouts = { connectionTimeout: 60_000, requestTimeout: 120_000, retry: RETRY }
@@ -18,7 +18,7 @@ export function patientKafka(
   })
 }
 
-function securityOf({ tls, sasl }: Partial<TestCluster['connection']> = {}): Partial<KafkaConfig> {
+function securityOf({ tls, sasl }: Partial<ConnectionOptions> = {}): Partial<KafkaConfig> {
   if (sasl?.mechanism !== 'PLAIN') return {}
   const { username, password } = sasl
   return { ssl: tls as { ca: string }, sasl: { mechanism: 'plain', username, password: password as string } }

@@ -34,12 +34,14 @@ function canCoincide(events: readonly ShopEvent[]): boolean {
   return new Set(needs).size === needs.length
 }
 
-/** An endless sequence that the seed determines. */
-export function* randomPairs(seed: number): Generator<readonly ShopEvent[], never> {
+/** The seed determines the sequence. */
+export function* randomPairs(seed: number, count: number): Generator<readonly ShopEvent[]> {
   const chance = chanceOf(seed)
   const pick = (): ShopEvent => EVENTS[Math.floor(chance() * EVENTS.length)] as ShopEvent
-  for (;;) {
+  for (let left = count; left > 0;) {
     const pair = [pick(), pick()]
-    if (canCoincide(pair)) yield pair
+    if (!canCoincide(pair)) continue
+    left--
+    yield pair
   }
 }

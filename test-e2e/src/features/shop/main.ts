@@ -25,7 +25,7 @@ function* plan(): Generator<readonly ShopEvent[]> {
   const endMs = run.values.minutes === undefined ? Infinity : run.whole('minutes', 1) * 60_000
   yield* named
   if (run.values.all || named.length + pairs === 0) yield* EVENTS.map((event) => [event])
-  for (const pair of randomPairs(seed).take(pairs)) {
+  for (const pair of randomPairs(seed, pairs)) {
     if (performance.now() > endMs) return
     yield pair
   }

@@ -56,7 +56,11 @@ export async function checkVersion(
 export async function checkApp(program: Description, options: CheckOptions): Promise<VersionCheck> {
   const { connection, dropState } = checkSettings(options)
   const { client, release } = openClient(connection, program.application)
-  return checkVersion(client, program, { dropState }).finally(release)
+  try {
+    return await checkVersion(client, program, { dropState })
+  } finally {
+    await release()
+  }
 }
 
 async function refusalsOfTopics(client: Client, topology: Topology): Promise<Refusal[]> {
