@@ -9,7 +9,7 @@ import { configure, startCluster, startTestWorker } from './workers.ts'
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1, acls: [], timeoutMs: 60_000 })
+  cluster = await startCluster({ nodes: 1, acls: [], registry: true, timeoutMs: 60_000 })
 })
 afterAll(() => cluster.close())
 
@@ -21,6 +21,7 @@ async function startWorker(group: string, connector: Connector): Promise<Worker>
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
     'offset.flush.interval.ms': '60000',
+    'schema.registry.url': cluster.registry as string,
   }
   return startTestWorker(cluster, { connectors: [connector], properties })
 }
@@ -57,14 +58,18 @@ describe.concurrent('a task that is denied a topic does not repeat its records a
     await vi.waitFor(async () => expect(await values('numbers')).toContain('2'), WAIT)
   })
 
-  it('a snapshot of two tables, of which the second is denied', async () => {
+  it.each([
+    { by: 'cluster', converter: 'StringConverter' },
+    { by: 'registry', converter: 'AvroConverter' },
+  ])('a snapshot of two tables, of which the $by denies the second', async ({ by, converter }) => {
+    const [first, second] = [`${by}-first`, `${by}-second`]
     const snapshot: SourceConnector = {
       kind: 'source',
       name: 'snapshot',
       version: '1',
       config: {},
       createTask: () => {
-        const topics = ['first', 'second']
+        const topics = [first, second]
         const record = { value: { schema: null, value: 'row' }, sourcePartition: {}, sourceOffset: { done: false } }
         return {
           poll: async () => {
@@ -74,14 +79,14 @@ describe.concurrent('a task that is denied a topic does not repeat its records a
         }
       },
     }
-    await using worker = await startWorker('tables', snapshot)
-    const allow = await deny('tables', 'second', 'all')
-    await configure(worker, 'source', { 'connector.class': 'snapshot' })
+    await using worker = await startWorker(by, snapshot)
+    const allow = await deny(by, second, 'all')
+    await configure(worker, 'source', { 'connector.class': 'snapshot', 'value.converter': converter })
     await failedThreeTimes(worker, 'source')
-    expect(await values('first')).toEqual(['row'])
+    expect(await values(first)).toEqual([expect.stringMatching(/row$/)])
 
     await allow()
-    await vi.waitFor(async () => expect(await values('second')).toEqual(['row']), WAIT)
+    await vi.waitFor(async () => expect(await values(second)).toEqual([expect.stringMatching(/row$/)]), WAIT)
   })
 
   it('a sink that may not create its dead letter queue', async () => {

@@ -1,4 +1,4 @@
-import type { ProducerRecord } from '@millrace/client'
+import { isAccessError, type ProducerRecord } from '@millrace/client'
 import type { Encoded } from '../converters/converter.ts'
 import { COPIED_FROM, NOTHING, type SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
@@ -6,6 +6,9 @@ import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord } from '../transforms/transformation.ts'
 import type { ConversionParts } from './conversion-parts.ts'
 import { staged } from './error-handling.ts'
+
+/** By error: the record whose schema was denied. It is no field of the error, which is logged. */
+const DENIED = new WeakMap<object, SourceRecord>()
 
 /** Turns records of a source into those of a topic: transformations, then converters. Null for a record that is dropped. */
 export class SourceConversion {
@@ -25,11 +28,26 @@ export class SourceConversion {
     }
   }
 
+  /** If `error` denied the schema of a record, converts that record again. Resolves with the denial that it meets now, or null. */
+  async recheck(error: unknown): Promise<Error | null> {
+    const record = DENIED.get(error as object)
+    if (record === undefined) return null
+    try {
+      await this.attempt(record)
+      return null
+    } catch (next) {
+      if (!isAccessError(next)) return null
+      DENIED.set(next as Error, record)
+      return next as Error
+    }
+  }
+
   private async failed(record: SourceRecord, first: unknown): Promise<ProducerRecord | null> {
     const { errors } = this.parts
     try {
       return await errors.again(() => this.attempt(record), first)
     } catch (error) {
+      if (isAccessError(error)) DENIED.set(error as Error, record)
       const { topic, sourcePartition, sourceOffset } = record
       errors.giveUp(error, { topic, sourcePartition, sourceOffset }, record)
       return null

@@ -1,11 +1,11 @@
-import type { Producer, ProducerOptions } from '@millrace/client'
+import { isAccessError, type Producer, type ProducerOptions } from '@millrace/client'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask, TaskContext } from '../connector.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
 import { producerOptions } from '../settings/client-options.ts'
 import { SOURCE_KEYS, type SourceSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
-import { conversionParts } from '../tasks/conversion-parts.ts'
+import { type ConversionParts, conversionParts } from '../tasks/conversion-parts.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
 import { withGrace } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
@@ -36,9 +36,11 @@ export class SourceRun<Keys extends ConfigKeys> {
     this.settings = validConfig(SOURCE_KEYS, context.properties)
   }
 
-  async run(connector: SourceConnector<Keys>): Promise<void> {
+  /** `lastError` has ended the previous run. */
+  async run(connector: SourceConnector<Keys>, lastError: unknown): Promise<void> {
     const { client, config, offsets } = this.resources
     const { ending, mayWrite } = this.parts
+    if (isAccessError(lastError)) await this.checkSchema(lastError as Error)
     // A task that was lost while it was loaded must not fence the next one.
     if (!mayWrite()) return
     const isExact = this.writesExactlyOnce(connector)
@@ -74,6 +76,27 @@ export class SourceRun<Keys extends ConfigKeys> {
     if (this.failure !== null) throw this.failure.error
   }
 
+  /** Rejects while the registry denies the record that ended the last run, which would otherwise write the uncommitted records before it again. */
+  private async checkSchema(lastError: Error): Promise<void> {
+    const conversion = new SourceConversion(this.conversionParts())
+    const denial = await withGrace(() => conversion.recheck(lastError), {
+      signal: this.parts.ending.signal,
+      graceMs: 0,
+    })
+    // By the same error object, the caller knows that the task did not run.
+    if (denial !== null) throw denial.message === lastError.message ? lastError : denial
+  }
+
+  private conversionParts(): ConversionParts {
+    const { ending, counts, log } = this.parts
+    const { config, registries } = this.resources
+    return conversionParts({ log, signal: ending.signal, counts }, this.settings, {
+      properties: this.context.properties,
+      worker: config.properties,
+      registries,
+    })
+  }
+
   private writesExactlyOnce(connector: SourceConnector<Keys>): boolean {
     const isOn = this.resources.config['exactly.once.source.support'] === 'enabled'
     const isExact = isOn && connector.exactlyOnce?.(this.context.config) === true
@@ -105,15 +128,11 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   private deliveryParts(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryParts, 'producer' | 'offsetProducer'> {
-    const { connector, ending, counts, log, usedTopic, mayWrite } = this.parts
+    const { connector, ending, counts, usedTopic, mayWrite } = this.parts
     const { signal } = ending
-    const { config, clients, registries, offsets, budget } = this.resources
+    const { config, clients, offsets, budget } = this.resources
     const { properties } = this.context
-    const conversion = conversionParts({ log, signal, counts }, this.settings, {
-      properties,
-      worker: config.properties,
-      registries,
-    })
+    const conversion = this.conversionParts()
     const creation = new TopicCreation(properties, {
       client: clients.admin,
       isOn: config['topic.creation.enable'],

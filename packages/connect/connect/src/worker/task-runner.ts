@@ -210,7 +210,7 @@ async function runTask(run: TaskRunParts, resources: TaskResources, lastError: u
   if (await isStillDenied(lastError, own, run.ending.signal)) throw lastError
   const leave = resources.budget.join()
   try {
-    if (connector.kind === 'source') await new SourceRun(run, own, context).run(connector)
+    if (connector.kind === 'source') await new SourceRun(run, own, context).run(connector, lastError)
     else await new SinkRun(run, own, context).run(connector)
   } finally {
     leave()
