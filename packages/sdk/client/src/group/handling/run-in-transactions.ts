@@ -64,11 +64,13 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       transaction.commitOffsets({ progress })
       for (let records: typeof first | null = first; records !== null; records = await loop.joinBatch()) {
         const { lease } = loop.current as Task
-        let attempt = begin(lease.owner, records)
-        while (records.length < wanted) {
+        const attempt = begin(lease.owner, records)
+        // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
+        const size = attempt === 1 ? wanted : 1
+        while (records.length < size) {
           const next = await loop.joinBatch(lease)
           if (next === null) break
-          attempt = Math.max(attempt, begin(lease.owner, next))
+          begin(lease.owner, next)
           records = records.concat(next)
         }
         const calledMs = world.now()

@@ -99,6 +99,28 @@ describe('batches that wait', () => {
     expect((await callsFor(() => 150, 3)).slice(0, 5)).toEqual([1, 2, 4, 1, 1])
   })
 
+  it('share no call with a batch that has failed, however late it comes again', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, ...Array.from({ length: 40 }, (_, at) => String(at)))
+    ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
+    const consumer = client.consumer({ ...MEMBER, sessionTimeoutMs: 600_000 })
+    const givenUp: unknown[] = []
+    const running = consumer.runInTransactions(client.producer(PRODUCER), (records, _, { attempt }) => {
+      const values = records.map(({ value }) => value)
+      nowMs += attempt === 2 && values.includes('7') ? 11_000 : 150
+      if (!values.includes('10')) return
+      if (attempt === 1) throw new TimeoutError('a temporary error')
+      givenUp.push(...values)
+    })
+    await expect.poll(() => committed.flat()).toContain('0@40')
+    await consumer.close()
+    await running
+    expect(givenUp).toEqual(['10'])
+  })
+
   it('all come again after an abort, and have a transaction each for a while', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c')
