@@ -11,7 +11,7 @@ import {
 } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
-import { createTestCluster } from '../../src/index.ts'
+import { createTestCluster, type TestCluster } from '../../src/index.ts'
 import { QUICK_COORDINATORS } from '../quick-groups.ts'
 import { connectTarget } from './target.ts'
 
@@ -152,6 +152,48 @@ test('a recreated dead letter topic may be a copy whatever its timestamps say, u
   await admin.deleteTopic(`${dead}.sent-back`)
   await expect.poll(() => deadLetters.sendBack(dead, { origin }), { timeout: 60_000 }).toMatchObject({ rejected: null })
   expect(await valuesOf(origin)).toEqual(['old', 'new'])
+})
+
+/** A cluster with what a migration leaves of two dead letters that were sent back, if the copy of their topic ended at `end`. It then gets a new one. */
+async function migrated(end: number): Promise<TestCluster> {
+  const own = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, topics: { jobs: {}, old: {} } })
+  const { client: root } = own
+  const letters = (topic: string, values: string[]) => values.map((value) => letter(topic, 'jobs', value))
+  await root.producer().sendAll(letters('old', ['a', 'b']))
+  await root.deadLetters.sendBack('old', { origin: 'jobs' })
+  for (const suffix of ['', '.sent-back']) {
+    const { topicId } = await root.admin.describeTopic(`old${suffix}`)
+    const configs = { 'mirror.source': `${topicId}:old${suffix}`, 'cleanup.policy': suffix ? 'compact' : 'delete' }
+    await root.admin.createTopic({ name: `dead${suffix}`, partitions: 1, configs })
+    const promoted = { 'mirror.promoted': 'true', 'mirror.promoted.offsets': String(suffix ? 1 : end) }
+    await root.admin.alterTopicConfigs(`dead${suffix}`, promoted)
+  }
+  const bytes = { decode: (all: Uint8Array) => Buffer.from(all) }
+  const formats = { key: bytes, value: bytes }
+  for (const { key, value } of await own.records('old.sent-back', { count: 1, timeoutMs: 60_000, ...formats }))
+    await root.producer().send({ topic: 'dead.sent-back', key, value })
+  await root.producer().sendAll(letters('dead', [...['a', 'b'].slice(0, end), 'new']))
+  return own
+}
+
+test('a new dead letter is sent back if a failover has lost the one that had its offset', async () => {
+  await using own = await migrated(1)
+  const send = () => own.client.deadLetters.sendBack('dead', { origin: 'jobs' })
+  expect(await send()).toMatchObject({ sent: 1, skipped: { alreadySent: 1 } })
+  expect(await send()).toMatchObject({ sent: 0, skipped: { alreadySent: 2 } })
+})
+
+test('a user who may not see that the topic was migrated is told the ACL, not to delete the progress', async () => {
+  await using own = await migrated(2)
+  const { connection: login } = await own.addApplication({
+    kind: 'send-back',
+    topics: ['jobs'],
+    deadLetterTopic: 'dead',
+  })
+  await using user = createClient(login)
+  const grant = '--topic dead --allow describe-configs'
+  await expect(user.deadLetters.sendBack('dead', { origin: 'jobs' })).rejects.toThrow(grant)
+  expect((await user.deadLetters.list('dead')).sentUnknown).toMatch(grant)
 })
 
 test('the progress has as many replicas as the dead letters, even if the default is one', async () => {

@@ -113,7 +113,8 @@ export class SentOffsets {
     return (await unless([ErrorCode.TOPIC_ALREADY_EXISTS], creating)) !== null
   }
 
-  private async read(topic: TopicMetadata, stableTo: 0 | 'latest', topicId = this.source.topicId): Promise<void> {
+  private async read(topic: TopicMetadata, stableTo: 0 | 'latest', origin: TopicOrigin | null = null): Promise<void> {
+    const { topicId } = origin ?? this.source
     const ranges = await rangesOf(this.call, topic, stableTo)
     const pages = new Map<string, Buffer>()
     let count = 0
@@ -128,25 +129,34 @@ export class SentOffsets {
           count = page.readUInt32BE()
         } else hasOtherId = true
       }
-    const isOwn = topicId === this.source.topicId
     if (pages.size === 0 && hasOtherId) {
-      const formerId = isOwn ? await this.formerId() : null
-      if (formerId === null) throw this.ofOtherTopic()
-      return this.read(topic, stableTo, formerId)
+      const found = origin === null ? await this.origin() : null
+      if (found === null) throw this.ofOtherTopic()
+      return this.read(topic, stableTo, found)
     }
     const isEmptied = pages.size === 0 && ranges.some(({ start }) => start > 0)
     if (isEmptied || pages.size !== count) throw this.lost('has lost records')
+    if (origin !== null) for (const [key, page] of pages) unmarkLost(key, page, origin)
     this.pages = pages
-    this.areInherited = !isOwn
+    this.areInherited = origin !== null
   }
 
-  /** The ID that the dead letter topic had before `millrace migrate`, which keeps offsets. Null until its progress is promoted, and so complete. */
-  private async formerId(): Promise<string | null> {
-    const originOf = async (topic: string): Promise<TopicOrigin | null> =>
-      topicOrigin((await configOf(this.call, topic, 'check whether its topics were migrated')) ?? new Map())
-    if ((await originOf(this.name))?.isPromoted !== true) return null
-    const topicId = (await originOf(this.source.name))?.topicId ?? null
-    return topicId === this.source.topicId ? null : topicId
+  /** What `millrace migrate`, which keeps offsets, has copied the dead letters from; null unless both topics are copies. Rejects until both are promoted. */
+  private async origin(): Promise<TopicOrigin | null> {
+    const { client, options } = this.call
+    const originOf = async (topic: string): Promise<TopicOrigin | null> => {
+      const settings = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.topicConfigs(topic, options))
+      return topicOrigin(new Map(settings?.map(({ name, value }) => [name, value])))
+    }
+    const progress = await originOf(this.name)
+    const letters = progress === null ? null : await originOf(this.source.name)
+    if (progress === null || letters === null || letters.topicId === this.source.topicId) return null
+    if (progress.isPromoted && letters.isPromoted) return letters
+    throw new MillraceError(
+      'STORE_DAMAGED',
+      `Which dead letters were sent back is unknown until the mirror topics ${this.source.name} and ${this.name} are promoted.`,
+      { fix: 'Send them back on the source cluster, or run: millrace migrate promote' },
+    )
   }
 
   private async checkRetention(): Promise<void> {
@@ -184,6 +194,16 @@ export class SentOffsets {
       },
     )
   }
+}
+
+/** A failover can lose dead letters and keep their marks. Their offsets then belong to new dead letters. */
+function unmarkLost(key: string, page: Buffer, { endOffsets }: TopicOrigin): void {
+  const [partition = 0, number = 0] = key.split('/').slice(-2).map(Number)
+  const kept = Math.max(0, (endOffsets[partition] ?? Number.POSITIVE_INFINITY) - number * PAGE_OFFSETS)
+  if (kept >= PAGE_OFFSETS) return
+  const byte = COUNT_BYTES + (kept >> 3)
+  page.writeUInt8(page.readUInt8(byte) & ((1 << (kept & 7)) - 1), byte)
+  page.fill(0, byte + 1)
 }
 
 function refusal(message: string, fix: string): MillraceError {
