@@ -15,8 +15,11 @@ const MAX_CLAIMS = 24
 /** What all brokers accept as a SASL authorization ID: printable ASCII without `,` and `=`. */
 const AUTHORIZATION_ID = /^[ -+\--<>-~]+$/
 
+/** A server that has a token itself checks passwords with the first of these that the cluster has enabled. */
+const PASSWORD_MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const
+
 export interface ClusterAuthenticatorOptions {
-  /** How the server connects to the cluster. It must have `sasl`, whose mechanism is used for the passwords of users. */
+  /** How the server connects to the cluster. It must have `sasl`, whose mechanism is used for the passwords of users unless it is OAUTHBEARER. */
   readonly connection: ConnectionOptions
   /** The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot confirm. */
   readonly claim?: string | undefined
@@ -28,7 +31,7 @@ export type AuthenticationResult = { readonly user: string } | { readonly proble
 /** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */
 export class ClusterAuthenticator {
   private readonly connection: ConnectionOptions
-  private readonly mechanism: SaslOptions['mechanism']
+  private readonly mechanisms: readonly (typeof PASSWORD_MECHANISMS)[number][]
   /** The checks that are in progress or have succeeded, by a hash of the credentials. */
   private readonly known = new Map<string, { readonly user: Promise<string | null>; untilMs: number }>()
   private checks = 0
@@ -41,7 +44,10 @@ export class ClusterAuthenticator {
         fix: 'Give the server credentials of its own: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
       })
     this.connection = connection
-    this.mechanism = connection.sasl.mechanism
+    const { sasl, tls } = connection
+    // PLAIN sends the password as it is.
+    this.mechanisms =
+      sasl.mechanism === 'OAUTHBEARER' ? PASSWORD_MECHANISMS.filter((one) => one !== 'PLAIN' || tls) : [sasl.mechanism]
     this.claim = claim
   }
 
@@ -83,11 +89,13 @@ export class ClusterAuthenticator {
   }
 
   private async passwordUser({ user, password }: Extract<Login, { scheme: 'basic' }>): Promise<string | null> {
-    const { mechanism } = this
     // PLAIN separates its fields with NUL.
-    if (mechanism === 'OAUTHBEARER' || user === '' || password === '' || `${user}${password}`.includes('\0'))
-      return null
-    return (await this.authenticate({ mechanism, username: user, password })) ? user : null
+    if (user === '' || password === '' || `${user}${password}`.includes('\0')) return null
+    for (const mechanism of this.mechanisms) {
+      const outcome = await this.attempt({ mechanism, username: user, password })
+      if (outcome !== 'unsupported') return outcome === 'accepted' ? user : null
+    }
+    return null
   }
 
   /**
@@ -117,23 +125,26 @@ export class ClusterAuthenticator {
   }
 
   private async authenticate(sasl: SaslOptions): Promise<boolean> {
+    return (await this.attempt(sasl)) === 'accepted'
+  }
+
+  private async attempt(sasl: SaslOptions): Promise<'accepted' | 'rejected' | 'unsupported'> {
     try {
       await using client = createClient({ ...this.connection, sasl })
       await client.admin.describeCluster({ timeoutMs: CHECK_MS })
-      return true
+      return 'accepted'
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
       // The credentials are valid, but the user is not authorized to describe the cluster.
-      if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return true
-      if (REJECTED.includes(error.code)) return false
+      if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return 'accepted'
+      if (error.code === ErrorCode.SASL_AUTHENTICATION_FAILED) return 'rejected'
+      if (error.code === ErrorCode.UNSUPPORTED_SASL_MECHANISM) return 'unsupported'
       throw error
     }
   }
 }
 
 type Login = Exclude<HttpCredentials, { readonly scheme: 'other' }>
-
-const REJECTED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
 
 /** The claims of a token that are text, the most likely user name first. */
 function possibleNames(

@@ -21,6 +21,18 @@ it('names the user of a cluster whose password is right', async () => {
     expect(await logins.check(wrong)).toEqual({ problem: 'needs login' })
 })
 
+it.each(['PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', 'PLAIN'])(
+  'a server that has a token itself checks passwords in a cluster with %s',
+  async (mechanisms) => {
+    const properties = { 'listener.name.clients.sasl.enabled.mechanisms': mechanisms }
+    await using cluster = await createTestCluster({ users: { ada: 'secret' }, properties })
+    const sasl = { mechanism: 'OAUTHBEARER', token: () => 'a.b.c' } as const
+    const logins = new ClusterAuthenticator({ connection: { ...cluster.login('ada').connection, sasl } })
+    expect(await logins.check(basic('ada:secret'))).toEqual({ user: 'ada' })
+    expect(await logins.check(basic('ada:wrong'))).toEqual({ problem: 'needs login' })
+  },
+)
+
 it('a login is checked again after a minute, also when the time was set back', async () => {
   const cluster = await createTestCluster({ nodes: 1, users: { server: 'its-own', ada: 'secret' } })
   const { bootstrap, authority } = cluster
