@@ -46,7 +46,9 @@ function tokenFrom(settings: ClientSettings, module: LoginModule | null): TokenO
       .filter(([option]) => option.startsWith(EXTENSION))
       .map(([option, value]) => [option.slice(EXTENSION.length), value]),
   )
-  return { mechanism: 'OAUTHBEARER', token: tokenSource(settings, module), extensions }
+  const userClaim = settings.get('sasl.oauthbearer.sub.claim.name')
+  const token = tokenSource(settings, module)
+  return { mechanism: 'OAUTHBEARER', token, extensions, ...(userClaim !== null && { userClaim }) }
 }
 
 function tokenSource(settings: ClientSettings, module: LoginModule | null): () => Promise<string> {

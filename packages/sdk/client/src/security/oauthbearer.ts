@@ -10,6 +10,8 @@ export interface TokenOptions {
   readonly extensions?: Readonly<Record<string, string>>
   /** The SASL authorization ID. Brokers reject the token unless this is the name of its principal. */
   readonly authorizationId?: string
+  /** The claim from which the brokers take the user name, so that errors name the right principal. Default `sub`. */
+  readonly userClaim?: string
 }
 
 const SEPARATOR = '\u0001'
@@ -27,11 +29,12 @@ export async function* oauthbearer({ token, extensions = {}, authorizationId }: 
   throw new Error(`it rejected the token: ${Buffer.from(problem).toString()}`)
 }
 
-/** The claim `sub` of a JWT; null for any other token. */
-export function tokenSubject(token: string): string | null {
+/** The user name in a claim of a JWT; null for any other token. */
+export function tokenSubject(token: string, claim = 'sub'): string | null {
   try {
-    const { sub } = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { sub?: unknown }
-    return typeof sub === 'string' && sub !== '' ? sub : null
+    const payload = Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()
+    const name = (JSON.parse(payload) as Readonly<Record<string, unknown>>)[claim]
+    return typeof name === 'string' && name !== '' ? name : null
   } catch {
     return null
   }

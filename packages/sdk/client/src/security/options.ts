@@ -86,6 +86,7 @@ const tokenOptions = objectOf<TokenOptions>(
     mechanism: text,
     token: { expected: 'a function that returns a token', fits: callback, secret: true },
     extensions: optional(valuesOf(text, 'an object with string values')),
+    userClaim: optional(text),
     authorizationId: optional({
       expected: 'a user name',
       fits: (value) => typeof value === 'string' && /^\P{Cc}+$/u.test(value),

@@ -40,7 +40,7 @@ export function authenticatorOf(options: SaslOptions): Authenticator {
   let subject: string | null = null
   const token = async (): Promise<string> => {
     const value = await options.token()
-    subject = tokenSubject(value)
+    subject = tokenSubject(value, options.userClaim)
     return value
   }
   return {

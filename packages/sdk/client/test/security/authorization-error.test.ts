@@ -10,6 +10,7 @@ import {
   grantCommand,
   isAuthorizationError,
 } from '../../src/index.ts'
+import { clientConfig } from '../../src/security/client-config.ts'
 import { principal } from '../../src/security/principal.ts'
 import { authenticatorOf } from '../../src/security/sasl.ts'
 import { tlsConnector } from '../../src/security/tls.ts'
@@ -64,6 +65,19 @@ test('the principal is the SASL user, the subject of the token or of the certifi
   expect(await withToken('opaque')).toBeNull()
   expect(principal({ authenticator: null, tls })).toBe('User:CN=billing service')
   expect(principal({ authenticator: null, tls: tlsConnector({}) })).toBe('User:ANONYMOUS')
+})
+
+test('the principal of a token is in the claim that the properties name', async () => {
+  const { sasl } = await clientConfig({
+    'security.protocol': 'SASL_PLAINTEXT',
+    'sasl.mechanism': 'OAUTHBEARER',
+    'sasl.oauthbearer.token.endpoint.url': 'file:///token',
+    'sasl.oauthbearer.sub.claim.name': 'azp',
+  })
+  const token = (): string => `e30.${Buffer.from('{"sub":"5f0c","azp":"desk"}').toString('base64url')}.`
+  const authenticator = authenticatorOf({ ...sasl, mechanism: 'OAUTHBEARER', token })
+  await authenticator.begin().next()
+  expect(principal({ authenticator, tls: null })).toBe('User:desk')
 })
 
 test.each([{ tsl: true }, { username: 'ann' }, { ca: 'pem' }, { tls: { caFile: 'ca.pem' } }])(
