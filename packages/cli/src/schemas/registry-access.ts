@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { credentialsInUrl, MillraceError } from '@millrace/base'
 import {
   type RegistryConnection,
   RegistryError,
@@ -55,8 +55,10 @@ export async function openRegistry(options: RegistryOptions): Promise<SchemaRegi
 export async function registryConnection(options: RegistryOptions): Promise<RegistryConnection> {
   const settings = givenSettings(options.commandConfig)
   const url = urlsIn(options.registry ?? settings[URL_SETTING] ?? DEFAULT_REGISTRY)
-  const { connection = {}, ...own } = await registryOptions({ ...settings, [URL_SETTING]: url.join() })
-  const isHttps = (one: string): boolean => one.startsWith('https:')
+  const { connection = {}, ...own } = await registryOptions({
+    ...settingsFor(url, settings),
+    [URL_SETTING]: url.join(),
+  })
   const { sasl } = connection
   const inherits = sasl !== undefined && url.every(isHttps)
   const tls = own.tls ?? (url.some(isHttps) ? connection.tls : undefined)
@@ -64,6 +66,32 @@ export async function registryConnection(options: RegistryOptions): Promise<Regi
   const trusted = tls &&
     tls !== true && { ...tls, ...(tls.ca !== undefined && { ca: [...rootCertificates, tls.ca].flat() }) }
   return { ...own, url, ...(inherits && { connection: { sasl } }), ...(trusted && { tls: trusted }) }
+}
+
+type Settings = Readonly<Record<string, string>>
+
+function isHttps(url: string): boolean {
+  return url.startsWith('https:')
+}
+
+/**
+ * Keeps the cluster's security settings only where the registry uses them. A command that asks only the registry thus accepts a file for brokers that it
+ * could not connect to, and `ssl.…` applies to HTTPS whatever the protocol of the brokers is.
+ */
+function settingsFor(url: readonly string[], settings: Settings): Settings {
+  const entries = Object.entries(settings)
+  const own = entries.filter(
+    ([key, value]) => /^(schema\.registry\.)?(basic|bearer)\.auth\./.test(key) && value.trim() !== '',
+  )
+  const hasCredentials = own.length > 0 || url.every((one) => credentialsInUrl(new URL(one)) !== null)
+  const inherits = own.some(([key, value]) => key.endsWith('.source') && /inherit/i.test(value))
+  const usesSasl =
+    /^\s*SASL_/i.test(settings['security.protocol'] ?? '') && (inherits || (!hasCredentials && url.every(isHttps)))
+  const usesTls =
+    url.some(isHttps) && !entries.some(([key, value]) => key.startsWith('schema.registry.ssl.') && value.trim() !== '')
+  const used = entries.filter(([key]) => (key.startsWith('sasl.') ? usesSasl : !key.startsWith('ssl.') || usesTls))
+  const protocol = `${usesSasl ? 'SASL_' : ''}${usesTls ? 'SSL' : 'PLAINTEXT'}`
+  return { ...Object.fromEntries(used), 'security.protocol': protocol }
 }
 
 function urlsIn(text: string): readonly string[] {
