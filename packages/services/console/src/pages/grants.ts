@@ -7,8 +7,20 @@ export function grantText(
   operation: MissingPermission['operation'],
   topic?: string,
 ): string {
-  const principal = visitor.name === null ? null : `User:${visitor.name}`
   const resourceType = topic === undefined ? 'cluster' : 'topic'
-  const command = grantCommand(principal, { resourceType, resourceName: topic ?? 'kafka-cluster', operation })
-  return `An administrator can grant access: ${command}`
+  return grantOf(visitor, { resourceType, resourceName: topic ?? 'kafka-cluster', operation })
+}
+
+/** The same for a group that the user cannot see, and whose name the page must therefore not reveal. */
+export function groupGrantText({ visitor }: Pick<PageRequest, 'visitor'>): string {
+  return grantOf(visitor, { resourceType: 'group', resourceName: 'GROUP', operation: 'describe' })
+}
+
+/** The heading of an empty list. A user who has signed in sees only a part of the cluster, so it must not claim that there is nothing. */
+export function noneText({ visitor }: Pick<PageRequest, 'visitor'>, things: string): string {
+  return `There are no ${things} ${visitor.name === null ? 'yet' : 'that you may see'}.`
+}
+
+function grantOf({ name }: PageRequest['visitor'], permission: MissingPermission): string {
+  return `An administrator can grant access: ${grantCommand(name === null ? null : `User:${name}`, permission)}`
 }

@@ -1,4 +1,5 @@
 import { type Client, createClient } from '@millrace/client'
+import { missingAcls } from '@millrace/diagnostics'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ConnectWatch } from '../../src/connect/connect-watch.ts'
@@ -6,8 +7,9 @@ import { Topologies } from '../../src/connect/topologies.ts'
 import type { PageRequest } from '../../src/pages/page.ts'
 import { changeConnector } from '../../src/pages/pipeline/connector-actions.ts'
 import { connectorsFor } from '../../src/pages/pipeline/connectors.ts'
+import { pipelinePage } from '../../src/pages/pipeline/pipeline-page.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
-import { requestFor } from '../pages.ts'
+import { requestFor, textOf } from '../pages.ts'
 import { snapshot } from '../snapshot.ts'
 import { startDrawnWorker } from './shop-connectors.ts'
 
@@ -65,6 +67,22 @@ it('only shows connectors to people who may see the cluster', async () => {
   expect(await connectorsFor(eve)).toHaveLength(5)
   await expect(restart(eve)).rejects.toMatchObject({ status: 403, message: 'eve may not change connectors.' })
   expect(worker.changes).toHaveLength(1)
+})
+
+it('names the ACL that hides connectors, and does not claim that there are none', async () => {
+  const text = textOf(await pipelinePage.show(requestOf('guest', 'g')))
+  expect(text).toContain('There are no connectors or streams applications that you may see.')
+  expect(text).toContain('millrace acl add --user guest --group GROUP --allow describe')
+  expect(textOf(await pipelinePage.show(requestOf('eve', 'e')))).not.toContain('--group GROUP')
+})
+
+it('names the group ACL of a console that can list no group', async () => {
+  const missing = await missingAcls(requestOf('guest', 'g').visitor.client.admin, { groups: true })
+  expect(missing.flatMap((error) => error.missing)).toContainEqual({
+    resourceType: 'group',
+    resourceName: '*',
+    operation: 'describe',
+  })
 })
 
 it('shows nothing to others', async () => {

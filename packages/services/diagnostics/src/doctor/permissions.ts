@@ -1,4 +1,4 @@
-import { type Admin, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import { type Admin, AuthorizationError, findAuthorizationError, isAuthorizationError } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import type { CheckResult } from './check-result.ts'
 
@@ -15,7 +15,7 @@ type Probe = readonly [effect: string, ask: () => Promise<unknown>]
 export async function missingAcls(admin: Admin, { groups = false } = {}): Promise<readonly AuthorizationError[]> {
   const { brokers } = await admin.describeCluster(LIMITS)
   const probes: readonly Probe[] = [
-    ['Controllers, disks and metrics are unknown', () => admin.acls.list({ resourceType: 'cluster' }, LIMITS)],
+    ['Controllers, disks and metrics are unknown', () => describeAcls(admin)],
     ['The settings of the brokers are unknown', () => admin.brokerConfigs(brokers[0]?.id ?? 0, LIMITS)],
     ['Topics may be left out', () => admin.describeTopic(PROBE, LIMITS)],
     ['The settings of topics may be unknown', () => admin.topicConfigs(PROBE, LIMITS)],
@@ -35,9 +35,15 @@ export async function missingAcls(admin: Admin, { groups = false } = {}): Promis
   return found.flat()
 }
 
-/** Not in a cluster without groups, where the request would create the offsets topic. */
-async function describeGroup({ groups }: Admin): Promise<void> {
-  if ((await groups.list(LIMITS)).length > 0) await groups.describe([PROBE], LIMITS)
+function describeAcls({ acls }: Admin): Promise<unknown> {
+  return acls.list({ resourceType: 'cluster' }, LIMITS)
+}
+
+/** Not in a cluster without groups, where the request would create the offsets topic. Only a user who may describe the cluster can tell that from the list. */
+async function describeGroup(admin: Admin): Promise<void> {
+  const mayHaveGroups =
+    (await admin.groups.list(LIMITS)).length > 0 || (await describeAcls(admin).then(() => false, isAuthorizationError))
+  if (mayHaveGroups) await admin.groups.describe([PROBE], LIMITS)
 }
 
 /** Warns about what the other checks cannot see. It has no result if nothing is missing. */

@@ -1,6 +1,7 @@
 import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
+import { noneText } from '../grants.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
@@ -55,7 +56,7 @@ function view(request: PageRequest): PageView {
   const rows = found.slice(0, rowsIn(query))
   return {
     title: 'Consumer groups',
-    main: html`<h1>${headingOf(all, knowsAllGroups(snapshot))}</h1>
+    main: html`<h1>${headingOf(all, request)}</h1>
       ${filterForm(all, given)} ${tableOf(rows, request)}
       ${footOf('groups', query, { found: found.length, shown: rows.length })}`,
     data: { total: all.length, found: found.length, groups: rows },
@@ -68,10 +69,10 @@ export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protoc
   return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'
 }
 
-function headingOf(all: readonly GroupState[], isKnown: boolean): string {
+function headingOf(all: readonly GroupState[], request: PageRequest): string {
   const behind = all.filter(SHOWN.behind.has).length
-  if (behind === 0 && !isKnown) return UNKNOWN_GROUPS
-  if (all.length === 0) return 'There are no consumer groups yet.'
+  if (behind === 0 && !knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
+  if (all.length === 0) return noneText(request, 'consumer groups')
   if (behind > 0)
     return `${countText(behind)} of ${countOf(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
   return all.length === 1 ? 'The only group is not behind.' : `None of ${countText(all.length)} groups is behind.`

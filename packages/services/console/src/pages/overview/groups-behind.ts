@@ -1,6 +1,7 @@
 import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
+import { noneText } from '../grants.ts'
 import { groupsGap } from '../groups/unknown-groups.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 
@@ -26,7 +27,9 @@ export function groupsPart(request: PageRequest): Markup {
   const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length
   if (behind.length === 0)
     return html`<h2>Consumer lag</h2>
-      <p class="foot">${total === 0 ? 'There are no consumer groups yet.' : restText(total, unknown, 'All groups')}</p>`
+      <p class="foot">
+        ${total === 0 ? noneText(request, 'consumer groups') : restText(total, unknown, 'All groups')}
+      </p>`
   return html`<table>
       <caption>
         Consumer lag

@@ -27,6 +27,8 @@ export const UNKNOWN_CONNECTORS = 'The state of some connectors is unknown.'
 /** Whether all workers relevant to this user were discovered and have responded. */
 export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesCluster: boolean): boolean {
   if (snapshot.gaps.some(({ what }) => what === 'Groups')) return false
+  // Without its own ACLs, the console may not find the groups.
+  if (snapshot.groups.size === 0 && snapshot.findings.some(({ kind }) => kind === 'acl-missing')) return false
   const seesWorkers =
     seesCluster || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
   return !seesWorkers || programs.connect.gaps.length === 0

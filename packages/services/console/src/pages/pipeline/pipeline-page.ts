@@ -1,5 +1,6 @@
 import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
-import type { ClusterSnapshot } from '@millrace/diagnostics'
+import type { ClusterSnapshot, Gap } from '@millrace/diagnostics'
+import { groupGrantText, noneText } from '../grants.ts'
 import { footOf, rowsIn } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { actionPanel } from './connector-actions.ts'
@@ -30,8 +31,10 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   const rows = main.slice(0, rowsIn(query))
   const part = partOf(programs)
   const seesAll = await request.visitor.seesCluster()
-  const gaps = [...(seesAll ? watches.connect.gaps : []), ...denied]
+  const gaps = [...(seesAll ? watches.connect.gaps : [hiddenGroups(request)]), ...denied]
   const isWhole = knowsAllConnectors(request, seesAll)
+  const isHidden = !seesAll && isWhole && main.length === 0
+  const heading = isHidden ? noneText(request, 'connectors or streams applications') : sentenceOf(programs, isWhole)
   const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
   ${tableOf(rows, { snapshot, chosen })}
   ${main.length > rows.length && footOf('pipeline', query, { found: main.length, shown: rows.length })}
@@ -41,7 +44,7 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
     title: chosen === null ? 'Pipeline' : `${chosen.connector.name} · Pipeline`,
     ...(chosen !== null && { path: html`<a href="/pipeline">Pipeline</a> / ${chosen.connector.name}` }),
     refreshMs: REFRESH_MS,
-    main: html`<section class="say"><h1>${sentenceOf(programs, isWhole)}</h1></section>
+    main: html`<section class="say"><h1>${heading}</h1></section>
       ${panel !== null && html`<div class="gap">${panel}</div>`}
       ${
         chosen === null
@@ -52,6 +55,14 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
             </div>`
       }`,
     data: { programs: rows, connector: chosen?.connector ?? null, gaps },
+  }
+}
+
+/** Shown whether or not there are such groups, because that would reveal them. */
+function hiddenGroups(request: PageRequest): Gap {
+  return {
+    what: 'Connectors and applications in groups that you may not describe',
+    why: groupGrantText(request),
   }
 }
 

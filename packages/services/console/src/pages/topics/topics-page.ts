@@ -1,6 +1,7 @@
 import { countOf, countText, durationText, html, type Markup, sizeText, speedText } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
+import { noneText } from '../grants.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { remoteBytesOf } from '../topic/remote-size.ts'
@@ -40,7 +41,7 @@ function view(request: PageRequest): PageView {
   const atRisk = all.filter(SHOWN.risk.has).length
   return {
     title: 'Topics',
-    main: html`<h1>${headingOf(all.length, atRisk)}</h1>
+    main: html`<h1>${all.length === 0 ? noneText(request, 'topics') : headingOf(all.length, atRisk)}</h1>
       ${filterForm(all, { q: query['q'] ?? '', show, sort })} ${tableOf(rows, request)}
       ${footOf('topics', query, { found: found.length, shown: rows.length })}`,
     data: { total: all.length, found: found.length, topics: rows.map(dataOf) },
@@ -48,7 +49,6 @@ function view(request: PageRequest): PageView {
 }
 
 function headingOf(total: number, atRisk: number): string {
-  if (total === 0) return 'There are no topics yet.'
   if (atRisk === 0)
     return total === 1 ? 'The only topic is not at risk.' : `None of ${countText(total)} topics is at risk.`
   return `${countText(atRisk)} of ${countOf(total, 'topic')} ${atRisk === 1 ? 'is' : 'are'} at risk.`
