@@ -1,5 +1,7 @@
 import { MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
+import { isAuthorizationError } from '@millrace/client'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { authorization } from './authorization.ts'
 import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
 import { type HttpResponse, httpRequest } from './http-request.ts'
 import { type RegistryConnection, type RegistryServer, registryServers } from './registry-access.ts'
@@ -34,7 +36,7 @@ export class RegistryHttp {
           this.preferred = at
           return response
         } catch (error) {
-          if (error instanceof RegistryError && !isTemporary(error.status)) throw error
+          if (isAuthorizationError(error) || (error instanceof RegistryError && !isTemporary(error.status))) throw error
           failure = error
         }
       }
@@ -59,7 +61,7 @@ export class RegistryHttp {
       ...this.options.headers,
       accept: `${MEDIA_TYPE}, application/json`,
       ...(body === undefined ? {} : { 'content-type': MEDIA_TYPE }),
-      ...(await authorization(server, what, timeoutMs)),
+      ...(await authorization(server.auth, what, timeoutMs)),
     }
     const request = {
       method,
@@ -70,35 +72,6 @@ export class RegistryHttp {
     return httpRequest(server.base + path, request, server.tls).catch((error: unknown) => {
       throw unreachable(server, what, timeoutMs, error)
     })
-  }
-}
-
-async function authorization(
-  { auth }: RegistryServer,
-  what: string,
-  timeoutMs: number,
-): Promise<Record<string, string>> {
-  if (auth === null) return {}
-  const [name, given] = 'username' in auth ? ['password', auth.password] : ['token', auth.token]
-  const secret =
-    typeof given === 'function' ? await inTime(given, `${what}: the function auth.${name}`, timeoutMs) : given
-  if (!('username' in auth)) return { authorization: `Bearer ${secret}` }
-  return { authorization: `Basic ${Buffer.from(`${auth.username}:${secret}`).toString('base64')}` }
-}
-
-/** All callers that need a schema share one request, so a secret that never arrives would block them forever. */
-async function inTime(secret: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
-  const late = Promise.withResolvers<never>()
-  const timer = setTimeout(() => {
-    const fix = 'Check where it fetches the secret, or raise requestTimeoutMs.'
-    late.reject(
-      new MillraceError('TIMED_OUT', `${what} did not return within ${timeoutMs} ms`, { retriable: true, fix }),
-    )
-  }, timerMs(timeoutMs))
-  try {
-    return await Promise.race([secret(), late.promise])
-  } finally {
-    clearTimeout(timer)
   }
 }
 

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { isAuthorizationError } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
@@ -92,3 +93,21 @@ test.each([401, 403])(
     expect(server.requests).toHaveLength(1)
   },
 )
+
+const failing = (error: Error) => (): Promise<string> => Promise.reject(error)
+
+test.each([
+  ['throws', failing(new Error('the vault is down')), false],
+  ['is rejected for good', failing(Object.assign(new Error('invalid client'), { retriable: false })), true],
+  ['returns no string', () => undefined as never, true],
+  ['returns what no header can hold', () => 'hunter2\nhunter2', true],
+])('a token function that %s is not the fault of a record', async (_, token, isDenial) => {
+  await using server = await FakeRegistry.start()
+  const error = await schemaRegistry({ url: server.url, auth: { token }, retries: 0 })
+    .admin.subjects()
+    .catch((thrown: unknown) => thrown)
+  expect(error).toMatchObject({ retriable: true, message: expect.stringContaining('auth.token') })
+  expect(isAuthorizationError(error)).toBe(isDenial)
+  expect(inspect(error)).not.toContain('hunter2')
+  expect(server.requests).toEqual([])
+})

@@ -168,3 +168,25 @@ it('a join by a foreign key loses the old partner if only the schema refuses the
   }
   await running.close()
 })
+
+it('skips no record while the password function of the registry fails', async () => {
+  await using cluster = await startCluster({ topics: { orders: {}, ids: {} }, registry: true, timeoutMs: 60_000 })
+  const value = schemaRegistry({ url: cluster.registry }).avro<Order>({ schema: ORDER })
+  await cluster.client
+    .producer({ value })
+    .sendAll([1, 2].map((id) => ({ topic: 'orders', value: { id, customer: 'ann' } })))
+  let calls = 0
+  const password = (): string => {
+    if (calls++ === 0) throw new Error('the vault is down')
+    return 'secret'
+  }
+  const registry = schemaRegistry({ url: cluster.registry, auth: { username: 'ann', password }, retries: 0 })
+  const app = streams('ids')
+  app
+    .stream('orders', { value: registry.avro<Order>() })
+    .map(({ id }) => Number(id))
+    .to('ids', json())
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), onError: 'skip' })
+  const [first] = await cluster.records('ids', { count: 1, value: json() })
+  expect(first?.value).toBe(1)
+})

@@ -1,0 +1,64 @@
+// A secret that cannot be obtained says nothing about a record. Every error here is retriable, because applications skip records for the others.
+import { MillraceError, timerMs } from '@millrace/base'
+import { reason } from './errors.ts'
+import type { RegistryAuth } from './registry-access.ts'
+
+/** What a header can hold. `fetch` rejects anything else with an error that quotes it. */
+const HEADER_TEXT = /^[\t -~\u0080-\u00ff]*$/
+
+/** The `Authorization` header of a request, if it has credentials. `what` is the prefix of an error message. */
+export async function authorization(
+  auth: RegistryAuth | null,
+  what: string,
+  timeoutMs: number,
+): Promise<Record<string, string>> {
+  if (auth === null) return {}
+  const [name, given] = 'username' in auth ? ['password', auth.password] : ['token', auth.token]
+  const secret =
+    typeof given === 'function' ? await fetchSecret(given, `${what}: the function auth.${name}`, timeoutMs) : given
+  if ('username' in auth)
+    return { authorization: `Basic ${Buffer.from(`${auth.username}:${secret}`).toString('base64')}` }
+  const token = secret.trim()
+  if (!HEADER_TEXT.test(token)) throw unusable(`${what}: auth.token has characters that a header cannot hold`)
+  return { authorization: `Bearer ${token}` }
+}
+
+/** All callers that need a schema share one request, so a secret that never arrives would block them forever. */
+async function fetchSecret(secret: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
+  const late = Promise.withResolvers<never>()
+  const timer = setTimeout(() => {
+    const fix = 'Check where it fetches the secret, or raise requestTimeoutMs.'
+    late.reject(
+      new MillraceError('TIMED_OUT', `${what} did not return within ${timeoutMs} ms`, { retriable: true, fix }),
+    )
+  }, timerMs(timeoutMs))
+  try {
+    return await Promise.race([callSecret(secret, what), late.promise])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+async function callSecret(secret: () => unknown, what: string): Promise<string> {
+  let value: unknown
+  try {
+    value = await secret()
+  } catch (cause) {
+    const message = `${what} failed: ${reason(cause)}`
+    if ((cause as { readonly retriable?: unknown } | null)?.retriable === false) throw unusable(message, { cause })
+    throw new MillraceError('UNREACHABLE', message, {
+      retriable: true,
+      fix: 'Check where it fetches the secret.',
+      cause,
+    })
+  }
+  if (typeof value !== 'string') throw unusable(`${what} did not return a string`)
+  return value
+}
+
+/** Treated like a 401 of the registry: `isAuthorizationError` is true. */
+function unusable(message: string, options?: ErrorOptions): MillraceError {
+  const fix = 'Correct the credentials: `connection` or `auth` of schemaRegistry.'
+  const error = new MillraceError('CONFIG_INVALID', message, { ...options, retriable: true, fix })
+  return Object.assign(error, { accessDenied: true })
+}
