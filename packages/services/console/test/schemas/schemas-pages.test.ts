@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -73,4 +74,17 @@ test('the first look after a long time does not list subjects that were deleted 
   expect(await open(schemasPage)).toContain('secrets-value')
   await schemas.admin.deleteSubject('secrets-value')
   expect(await open(schemasPage, { nowMs: NOW_MS + 3_600_000 })).not.toContain('secrets-value')
+})
+
+test('a subject that is no longer visible leaves the list after ten seconds, also if the registry is slow', async () => {
+  let visible = [{ subject: 'secrets-value', version: 1, id: 1, type: 'AVRO' }]
+  const latestSchemas = (): Promise<unknown> => sleep(visible.length === 0 ? 1_500 : 0, visible)
+  const slow = { admin: { latestSchemas } } as unknown as SchemaRegistry
+  const own = { registry: slow, authorizesUser: true }
+  const visitor = new Visitor({ name: 'ann', client: cluster.client, mayChange: true, schemas: own })
+  const list = (nowMs: number): Promise<string> => open(schemasPage, { nowMs, visitor })
+  expect(await list(NOW_MS)).toContain('secrets-value')
+  visible = []
+  const pages = await Promise.all([list(NOW_MS + 11_000), list(NOW_MS + 11_001)])
+  expect(pages.join()).not.toContain('secrets-value')
 })

@@ -42,17 +42,19 @@ export function registryOf(request: PageRequest): SchemaRegistry {
 
 /** All subjects that the user may see. */
 export async function subjectsOf(request: PageRequest): Promise<readonly SubjectState[]> {
-  const all = await latestOf(registryOf(request), request.nowMs)
+  // A list that the registry has filtered for the user reflects the ACLs of that moment.
+  const keptMs = request.visitor.schemas?.authorizesUser === true ? FRESH_MS : KEPT_MS
+  const all = await latestOf(registryOf(request), request.nowMs, keptMs)
   const sees = await subjectFilter(request)
   return all
     .filter(({ name }) => sees(name))
     .map((subject) => ({ ...subject, topic: topicOfSubject(subject.name, request.snapshot) }))
 }
 
-/** For a large registry this takes seconds, so users see the cached list while it is reloaded. */
-async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readonly Latest[]> {
+/** For a large registry this takes seconds, so users see a list that is younger than `keptMs` while it is reloaded. */
+async function latestOf(registry: SchemaRegistry, nowMs: number, keptMs: number): Promise<readonly Latest[]> {
   const last = lists.get(registry)
-  const known = last !== undefined && Math.abs(nowMs - last.atMs) < KEPT_MS ? last : undefined
+  const known = last !== undefined && Math.abs(nowMs - last.atMs) < keptMs ? last : undefined
   if (known !== undefined && Math.abs(nowMs - known.atMs) < FRESH_MS) return known.subjects
   const subjects = registry.admin
     .latestSchemas()
