@@ -109,3 +109,23 @@ it('new ACLs count within seconds, also when the time was set back', async () =>
     for (const clock of clocks) clock.mockRestore()
   }
 })
+
+it('responds with 503, also to probes, while the cluster rejects the password of the registry', async () => {
+  const properties = { 'connections.max.reauth.ms': '1000' }
+  await using own = await createTestCluster({ users: { registry: 'first' }, properties })
+  const clientProperties = {
+    ...own.login('registry').clientProperties,
+    'sasl.mechanism': 'SCRAM-SHA-512',
+    'sasl.jaas.config': 'ScramLoginModule required username="registry" password="first";',
+  }
+  const file = join(folder, 'rotated')
+  const lines = Object.entries(clientProperties).map(([key, value]) => `${key}=${value.replaceAll('\n', '\\n')}`)
+  writeFileSync(file, lines.join('\n'))
+  await using registry = new Running('registry', '--command-config', file, '--listener', '127.0.0.1:0')
+  const url = await registry.url()
+  const status = (path: string) => async (): Promise<number> => (await fetch(url + path)).status
+  expect(await status('/readyz')()).toBe(200)
+  await own.client.admin.scram.set([{ user: 'registry', mechanism: 'SCRAM-SHA-512', password: 'second' }])
+  await expect.poll(status('/readyz'), { timeout: 60_000, interval: 250 }).toBe(503)
+  expect(await status('/subjects')()).toBe(503)
+})

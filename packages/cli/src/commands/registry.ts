@@ -1,5 +1,5 @@
 import { type Address, type Logger, MillraceError, VERSION } from '@millrace/base'
-import type { Client, ConnectionOptions } from '@millrace/client'
+import { type AuthorizationError, type Client, type ConnectionOptions, isAccessError } from '@millrace/client'
 import { processLogger } from '@millrace/runtime/logger'
 import {
   authorizerSettings,
@@ -68,7 +68,9 @@ async function start(client: Client, place: Place): Promise<Registry> {
   const info = { clusterId: await clusterIdOf(client, log), version: VERSION }
   const access = place.login === true ? await accessOf(client, place) : null
   const records = topicLog({ client, topic, group, log })
-  const options = { topic: records, log, host, port, info, access, ...(serve !== null && { serve }) }
+  let mayRead = true
+  const hasClusterAccess = (): boolean => mayRead && access?.isAvailable !== false
+  const options = { topic: records, log, host, port, info, access, hasClusterAccess, ...(serve !== null && { serve }) }
   const registry = await startRegistry(options).catch((error: unknown) => {
     throw withListenerOption(error)
   })
@@ -77,10 +79,20 @@ async function start(client: Client, place: Place): Promise<Registry> {
   const principal = sasl && sasl.mechanism !== 'OAUTHBEARER' ? `User:${sasl.username}` : null
   const check = async (): Promise<readonly Error[]> => {
     await access?.refresh()
-    return missingTopicAcls(client.admin, { topic, group, principal })
+    const missing = await missingTopicAcls(client.admin, { topic, group, principal }).catch((error: unknown) => {
+      if (isAccessError(error)) mayRead = false
+      throw error
+    })
+    mayRead = !missing.some(deniesReading)
+    return missing
   }
   watchOwnAcls({ log, check })
   return registry
+}
+
+/** A registry that may only read still serves consumers, and producers whose schemas exist. */
+function deniesReading({ missing }: AuthorizationError): boolean {
+  return missing.some(({ operation }) => operation === 'read')
 }
 
 async function accessOf(client: Client, { log, connection, settings }: Place): Promise<ClusterAccess> {

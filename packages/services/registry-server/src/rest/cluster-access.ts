@@ -40,6 +40,11 @@ export class ClusterAccess implements RegistryAccess {
     return this.authorizer.refreshIfDue()
   }
 
+  /** False while nobody can be authorized. */
+  get isAvailable(): boolean {
+    return this.authorizer.isAvailable
+  }
+
   async enter({ headers, host }: RequestSource): Promise<RegistryUser> {
     const login = await this.authenticator.check(headers.authorization)
     if ('problem' in login) throw refusalFor(login.problem)

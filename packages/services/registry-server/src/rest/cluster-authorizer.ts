@@ -63,7 +63,7 @@ export class ClusterAuthorizer {
     if (this.reading !== null) await Promise.race([refreshing, sleep(WAIT_MS, undefined, { ref: false })])
     if (!this.isRecent) await refreshing
     const { known, failure } = this
-    if (known !== null && (failure === null || this.isRecent))
+    if (known !== null && this.isAvailable)
       return registryUser({ principal: { type: 'User', name }, host }, known.authorizer)
     const message = `Nobody can be authorized, because the ACLs of the cluster cannot be read: ${failure?.error.message}`
     throw new MillraceError('UNREACHABLE', message, { retriable: true, cause: failure?.error })
@@ -79,6 +79,11 @@ export class ClusterAuthorizer {
         this.warn({ error }, 'cannot read the ACLs yet, retrying')
         await sleep(RETRY_MS)
       }
+  }
+
+  /** False while the ACLs cannot be read and the last ones are too old. */
+  get isAvailable(): boolean {
+    return this.failure === null || this.isRecent
   }
 
   private get isRecent(): boolean {

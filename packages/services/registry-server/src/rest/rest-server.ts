@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { HTTP_CHALLENGE, isRetriable, type Logger, RateLimitedLog } from '@millrace/base'
-import { isAuthorizationError } from '@millrace/client'
+import { isAccessError, isAuthorizationError } from '@millrace/client'
 import { handleBadUrl, handleUnknownPaths, isFromBrowser, localDomains, originProblem } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { InvalidSchema } from '../languages/language.ts'
@@ -35,10 +35,12 @@ export interface RestServerParts {
   readonly info: ServerInfo
   readonly log: Logger
   readonly access: RegistryAccess | null
+  readonly hasClusterAccess?: ShownInfo['hasClusterAccess']
 }
 
 /** Confluent's REST API. */
-export function createRestServer(requests: Requests, { info, log, access }: RestServerParts): FastifyInstance {
+export function createRestServer(requests: Requests, parts: RestServerParts): FastifyInstance {
+  const { info, log, access, hasClusterAccess } = parts
   const server = fastify({
     bodyLimit: MAX_BODY_BYTES,
     forceCloseConnections: true,
@@ -71,7 +73,7 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
     return reply.code(status).type(responseType(request)).send({ error_code: errorCode, message })
   })
   handleUnknownPaths(server)
-  addRoutes(server, requests, { ...info, isOpen: access === null })
+  addRoutes(server, requests, { ...info, isOpen: access === null, hasClusterAccess })
   return server
 }
 
@@ -105,6 +107,8 @@ function refusalFor(error: unknown): RegistryRefusal {
   // A 403 would blame the user of the request.
   if (isAuthorizationError(error))
     return new RegistryRefusal(50003, 503, `The schema registry itself lacks a permission: ${String(message)}`)
+  if (isAccessError(error))
+    return new RegistryRefusal(50003, 503, `The schema registry itself cannot authenticate: ${String(message)}`)
   // Clients retry a request after this status, perhaps at another instance.
   return code === 'TIMED_OUT' || isRetriable(error)
     ? new RegistryRefusal(50002, 503, `Operation timed out: ${String(message)}`)

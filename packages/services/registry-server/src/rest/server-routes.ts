@@ -16,6 +16,8 @@ export interface ServerInfo {
 export interface ShownInfo extends ServerInfo {
   /** Whether everybody may read everything. */
   readonly isOpen: boolean
+  /** See `RegistryOptions`. */
+  readonly hasClusterAccess?: (() => boolean) | undefined
 }
 
 export function addServerRoutes(server: FastifyInstance, requests: Requests, info: ShownInfo): void {
@@ -29,6 +31,9 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
   server.get('/v1/metadata/deployment', async () => ({ attributes: [] }))
   server.get('/readyz', async (_, reply) => {
     const { broken } = requests.state
+    // Probes are not authenticated, so the reason is only in the log.
+    if (info.hasClusterAccess?.() === false)
+      return reply.code(503).send({ status: 'the registry cannot access the cluster; see its log' })
     if (!(await hasRead(requests))) return reply.code(503).send({ status: 'reading the schemas' })
     // The error of a record can disclose some of its content.
     return { status: 'ready', brokenRecords: info.isOpen ? broken : broken.map(({ offset }) => ({ offset })) }

@@ -24,6 +24,8 @@ export interface RegistryOptions {
   readonly limits?: Partial<Limits>
   /** Null disables authentication and authorization. */
   readonly access?: RegistryAccess | null
+  /** False while its own credentials or ACLs keep the registry from serving. It is not ready then. */
+  readonly hasClusterAccess?: () => boolean
   /** Whether it writes only what requests change, because the topic may belong to another registry. Default false. */
   readonly isPassive?: boolean
   /** Serves at `host` and `port` in another way than Node's own, such as with TLS. */
@@ -54,7 +56,7 @@ export async function startRegistry(options: RegistryOptions): Promise<Registry>
   const opened = await topic(state.apply, state.markBroken, state.restart, state.preview)
   const records = isPassive ? opened : reservingIds(opened, state, log)
   const requests = new Requests(state, records, { ...DEFAULT_LIMITS, ...limits })
-  const server = createRestServer(requests, { info, log, access })
+  const server = createRestServer(requests, { info, log, access, hasClusterAccess: options.hasClusterAccess })
   const open = new OpenRequests(server.server)
   let bound: Served | null = null
   const close = async (): Promise<void> => {
