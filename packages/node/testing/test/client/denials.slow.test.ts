@@ -143,6 +143,24 @@ test('a worker with only read permissions serves a group that has started, and s
   await expect.poll(() => values, PATIENT).toEqual(['first', 'second'])
 })
 
+test.each(['names', 'a pattern'])(
+  'a worker with %s does not join while it may not read one of its topics, so that restarts use up no deliveries',
+  async (kind) => {
+    const { name, client } = await reader()
+    const other = `${name}-other`
+    await admin.createTopic({ name: other })
+    await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
+    // `write` implies `describe`, so the coordinator accepts the subscription.
+    await cluster.addApplication({ user: name, kind: 'producer', topics: [other] })
+    const topics = kind === 'names' ? [name, other] : [new RegExp(`${name}(-other)?`)]
+    await expect(client.queue({ group: name, topics }).run(() => undefined)).rejects.toMatchObject({
+      principal: `User:${name}`,
+      missing: [{ resourceType: 'topic', resourceName: other, operation: 'read' }],
+    })
+    expect(JSON.stringify(await admin.groups.list())).not.toContain(`"${name}"`)
+  },
+)
+
 /** A format whose registry answers 403 until `grant` is called. */
 function deniedFormat(): { value: Format<string>; grant(): void; loads(): number } {
   let [isGranted, loads] = [false, 0]

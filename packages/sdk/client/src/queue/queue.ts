@@ -15,6 +15,7 @@ import { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
 import { ShareMember } from './member.ts'
 import { QUEUE_OPTIONS, QUEUE_RUN_OPTIONS, type QueueOptions, type QueueRunOptions } from './options.ts'
+import { checkReadAccess } from './read-access.ts'
 import { ShareSessions } from './sessions.ts'
 import { Worker } from './worker.ts'
 
@@ -154,7 +155,11 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await subscribed.checkAccess(this.options.group, stopped)
     await attempts.check()
     const topics = await subscribed.names()
-    // This comes first, so that a denial names the one ACL that suffices for both.
+    await checkReadAccess(
+      { cluster: this.cluster, pool: this.pool, group: this.options.group, signal: stopped },
+      topics,
+    )
+    // This precedes `config.start`, so that a denial names the one ACL that suffices for both.
     await this.earliest?.prepare(topics)
     await config.start()
     if (stopped.aborted) return
