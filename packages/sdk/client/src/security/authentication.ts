@@ -60,6 +60,7 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
     throw Object.assign(failure, {
       cause: error,
       retriable: !isFinal(error),
+      credentialsFailed: isFinal(error),
       fix: 'Fix the password or token function in the sasl option.',
     })
   }

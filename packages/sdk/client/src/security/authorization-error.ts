@@ -100,7 +100,12 @@ export function findAuthorizationError(error: unknown): Error | null {
 export function isAccessError(error: unknown): boolean {
   const isRejectedLogin = (one: Error): boolean =>
     one instanceof CertificateError || (one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED)
-  return findCause(error, (one) => isDenial(one) || isRejectedLogin(one)) !== null
+  return findCause(error, (one) => isDenial(one) || isRejectedLogin(one) || hasNoCredentials(one)) !== null
+}
+
+/** A password or token function has failed for good. */
+function hasNoCredentials(error: Error): boolean {
+  return (error as { readonly credentialsFailed?: unknown }).credentialsFailed === true
 }
 
 /** Errors of other packages, such as `RegistryError`, mark themselves with `accessDenied`. */

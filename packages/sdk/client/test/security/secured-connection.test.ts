@@ -4,7 +4,7 @@ import { SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { createServer } from 'node:net'
 import { inspect } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { type ClientOptions, createClient } from '../../src/index.ts'
+import { type ClientOptions, createClient, isAccessError } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { failureOf } from '../promises.ts'
 
@@ -130,6 +130,9 @@ describe('a client with TLS and a login', () => {
     await using cluster = await clusterWithLogin()
     const error = await failure(cluster, { tls, sasl: { ...sasl, password } })
     expect(error).toMatchObject({ retriable: false, message: expect.stringContaining(message) as string })
+    // Handlers that get this error must not have their record blamed for it.
+    const producer = cluster.client({ tls, sasl: { ...sasl, password } }).producer()
+    expect([error, await failureOf(producer.send({ topic: 't', value: 'x' }))].map(isAccessError)).toEqual([true, true])
   })
 })
 
