@@ -72,22 +72,22 @@ describe('a transaction', () => {
   })
 })
 
-/** Copies a topic in transactions, as a process that is started again whenever it ends. The faults begin at the given numbers of batches. */
+/** Copies a topic in transactions, as a process that is started again whenever it ends. The faults begin at the given numbers of records. */
 class Copy {
   readonly errors: string[] = []
   private readonly from: { readonly input: string; readonly output: string }
-  private readonly faults: ReadonlyMap<number, (instance: Instance) => unknown>
+  private readonly faults: Map<number, (instance: Instance) => unknown>
   private readonly instances = new Set<Instance>()
-  private batches = 0
+  private handled = 0
   private isDone = false
 
-  constructor(from: Copy['from'], faults: Copy['faults']) {
+  constructor(from: Copy['from'], faults: ReadonlyMap<number, (instance: Instance) => unknown>) {
     this.from = from
-    this.faults = faults
+    this.faults = new Map(faults)
   }
 
   get faultsLeft(): number {
-    return [...this.faults.keys()].filter((at) => at > this.batches).length
+    return this.faults.size
   }
 
   /** Runs until `stop`. */
@@ -100,7 +100,11 @@ class Copy {
       await consumer
         .runInTransactions(own.producer({ transactionalId }), async (records, tx) => {
           await tx.sendAll(records.map(({ key, value }) => ({ topic: this.from.output, key, value })))
-          await this.faults.get(++this.batches)?.(instance)
+          this.handled += records.length
+          const [at = Infinity, fault] = [...this.faults][0] ?? []
+          if (at > this.handled) return
+          this.faults.delete(at)
+          await fault?.(instance)
         })
         .catch((error: Error) => this.errors.push(error.message))
       this.instances.delete(instance)
@@ -155,14 +159,14 @@ describe('a copy of a topic by two instances', () => {
   test('has every record exactly once while one is closed, fails and is fenced', async () => {
     const { errors, values } = await copied(
       new Map<number, (instance: Instance) => unknown>([
-        [4, (instance) => void instance.client.close()],
+        [250, (instance) => void instance.client.close()],
         [
-          10,
+          650,
           () => {
             throw new Error('a bug')
           },
         ],
-        [16, ({ transactionalId }) => client.producer({ transactionalId }).transaction(() => undefined)],
+        [1_000, ({ transactionalId }) => client.producer({ transactionalId }).transaction(() => undefined)],
       ]),
     )
     expect(values).toEqual(VALUES)
@@ -174,10 +178,10 @@ describe('a copy of a topic by two instances', () => {
     const nodes = cluster as NonNullable<typeof cluster>
     const { values } = await copied(
       new Map([
-        [4, () => nodes.kill(1)],
-        [16, () => nodes.start(1)],
-        [20, () => nodes.kill(2)],
-        [28, () => nodes.start(2)],
+        [250, () => nodes.kill(1)],
+        [1_000, () => nodes.start(1)],
+        [1_300, () => nodes.kill(2)],
+        [1_800, () => nodes.start(2)],
       ]),
     )
     expect(values).toEqual(VALUES)
