@@ -55,10 +55,10 @@ function situationFor(user: string, { operation, resourceName }: Acl): Situation
   return operation === 'describe-configs' || operation === 'delete' || writesStatus ? 'restart' : 'under load'
 }
 
-/** Whether the output has the principal, and the command that grants this ACL. For a prefix, the command may name any resource that it covers. */
+/** Whether the output has the principal, and the command that grants this ACL. For a prefix, the command may name any resource that it covers. In a checkout, the CLI prints it as `npm run -s millrace -- acl add`. */
 export function namesAcl(output: string, acl: Acl): boolean {
   const commands = output.matchAll(
-    /millrace acl add --user (\S+) --([a-z-]+) '?([^\s']+)'? (?:--\S+ )*?--allow ([a-z,-]+)/g,
+    /millrace (?:-- )?acl add --user (\S+) --([a-z-]+) '?([^\s']+)'? (?:--\S+ )*?--allow ([a-z,-]+)/g,
   )
   const isCovered = (name: string): boolean =>
     acl.patternType === 'prefixed' ? name.startsWith(acl.resourceName) : name === acl.resourceName
