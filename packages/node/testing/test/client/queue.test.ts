@@ -71,6 +71,27 @@ test('a pattern does not match the dead letter topic, whose records would fail a
   expect(offsets.map((one) => one.topic)).toEqual([topic])
 })
 
+test.skipIf(cluster === null).each(['earliest', 'latest'] as const)(
+  'a pattern does not match the dead letter topic of the group, from the start of a worker with from: %s',
+  async (from) => {
+    const [group, topic] = [newName(), await newTopic()]
+    const name = `dlq.${topic}`
+    await client.admin.features.update({ 'share.version': 2 })
+    await client.admin.createTopic({ name, partitions: 1, configs: { 'errors.deadletterqueue.group.enable': 'true' } })
+    const changes = { 'share.auto.offset.reset': 'earliest', 'errors.deadletterqueue.topic.name': name }
+    await client.admin.configs.alter([{ type: 'group', name: group, changes }])
+    await client.producer().sendAll([name, topic].map((one) => ({ topic: one, value: 'job' })))
+    const handled: string[] = []
+    const queue = client.queue({ group, topics: [new RegExp(`.*${topic}`)], from })
+    const running = queue.run((record) => void handled.push(record.topic))
+    await expect.poll(() => handled, PATIENT).toContain(topic)
+    const offsets = await client.admin.shareGroups.offsets(group)
+    await Promise.all([queue.close(), running])
+    expect(handled).toEqual([topic])
+    expect(offsets.map((one) => one.topic)).toEqual([topic])
+  },
+)
+
 test('the pattern of a group consumer does not match its dead letter topic either', async () => {
   const topic = await newTopic()
   const deadLetter = `${topic}.dead`

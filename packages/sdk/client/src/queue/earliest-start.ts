@@ -3,6 +3,7 @@ import { AdminCalls } from '../admin/calls.ts'
 import { ShareGroupAdmin } from '../admin/share-groups.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
+import type { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
 import { nameOf } from '../records/topic-partition.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 import { type ConfigContext, isRefusal, type ShareGroupConfig } from './group-config.ts'
@@ -26,14 +27,14 @@ export class EarliestStart {
   }
 
   /** Called before the worker joins. Rejects if the group could skip records of these topics. */
-  async prepare(topics: readonly string[]): Promise<void> {
+  async prepare(topics: SubscribedTopics): Promise<void> {
     const { cluster, group } = this.context
     try {
       return await this.config.setEarliest()
     } catch (thrown) {
       if (!isRefusal(thrown)) throw thrown
       const error = this.explain(thrown)
-      const started = await this.startedPartitions(topics).catch(() => null)
+      const started = await this.startedPartitions(await topics.names()).catch(() => null)
       if (started === null) throw error
       this.refusal = { error, started }
       const problem = `group ${group} has started in all its partitions, but this worker will stop at a new one: ${error.message}`

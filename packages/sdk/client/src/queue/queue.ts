@@ -154,14 +154,15 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await member.check()
     await subscribed.checkAccess(this.options.group, stopped)
     await attempts.check()
+    // This precedes `config.start`, so that a denial names the one ACL that suffices for both.
+    await this.earliest?.prepare(subscribed)
+    await config.start()
+    // Only now is the dead letter topic of the group known, which no pattern may match.
     const topics = await subscribed.names()
     await checkReadAccess(
       { cluster: this.cluster, pool: this.pool, group: this.options.group, signal: stopped },
       topics,
     )
-    // This precedes `config.start`, so that a denial names the one ACL that suffices for both.
-    await this.earliest?.prepare(topics)
-    await config.start()
     if (stopped.aborted) return
     member.subscribe(topics)
     const following = subscribed.follow(topics, stopped, (names) => member.subscribe(names))
