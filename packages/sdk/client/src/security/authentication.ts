@@ -52,7 +52,8 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
   try {
     return await (challenge === undefined ? exchange.next() : exchange.next(challenge))
   } catch (error) {
-    if (error instanceof ConnectionError) throw error
+    // That of `clientCredentials` has a message and a fix of its own.
+    if (error instanceof ConnectionError) throw Object.assign(error, { credentialsFailed: isFinal(error) })
     // After the first message, the broker's response was invalid. Before it, the application's callback has failed, which may be temporary.
     const message = error instanceof Error ? error.message : String(error)
     if (challenge !== undefined) throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, what, message)

@@ -1,10 +1,12 @@
 import { ErrorCode } from '@millrace/base'
 import { createCa } from '@millrace/certificates'
 import { SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
-import { createServer } from 'node:net'
+import { once } from 'node:events'
+import { createServer as createHttpServer } from 'node:http'
+import { type AddressInfo, createServer } from 'node:net'
 import { inspect } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { type ClientOptions, createClient, isAccessError } from '../../src/index.ts'
+import { clientCredentials, type ClientOptions, createClient, isAccessError } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { failureOf } from '../promises.ts'
 
@@ -133,6 +135,18 @@ describe('a client with TLS and a login', () => {
     // Handlers that get this error must not have their record blamed for it.
     const producer = cluster.client({ tls, sasl: { ...sasl, password } }).producer()
     expect([error, await failureOf(producer.send({ topic: 't', value: 'x' }))].map(isAccessError)).toEqual([true, true])
+  })
+
+  it('reports a secret that the identity provider rejects as an access error', async () => {
+    await using cluster = await FakeCluster.start(1, { cert: node.certificate, key: node.key })
+    cluster.script(SaslHandshakeApi, () => ({ errorCode: 0, mechanisms: ['OAUTHBEARER'] }), Infinity)
+    await using provider = createHttpServer((_, response) => response.writeHead(401, { connection: 'close' }).end())
+    await once(provider.listen(0, '127.0.0.1'), 'listening')
+    const url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}/token`
+    const token = clientCredentials({ url, clientId: 'billing', clientSecret: 'revoked' })
+    const error = await failure(cluster, { tls, sasl: { mechanism: 'OAUTHBEARER', token } })
+    expect(error.message).toContain('status 401')
+    expect(isAccessError(error)).toBe(true)
   })
 })
 
