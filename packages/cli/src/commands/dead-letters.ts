@@ -159,7 +159,9 @@ function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, c
   if (left.length > 0) print(`Skipped: ${left.join(', ')}.\n`)
   if (sent === 0) return
   const unchecked = uncheckedGroups === 0 ? '' : ` (${countOf(uncheckedGroups, 'group')} could not be checked)`
-  print(`Groups that receive the records: ${groups.map(shown).join(', ') || 'none found'}${unchecked}.\n`)
+  print(
+    `Groups that receive the records: ${groups.map(shown).join(', ') || 'none that you may describe'}${unchecked}.\n`,
+  )
   if (compacted === true) print(`Topic ${origin} is compacted: each record replaces any newer value of its key.\n`)
 }
 

@@ -38,7 +38,7 @@ export class Failures {
     // Nor if a permission is missing or a login is rejected, in whichever step.
     if (isAccessError(cause)) throw cause
     if (onError === 'fail') throw error
-    log.warn({ error }, 'record skipped')
+    log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
     if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
     const { deadLetter: topic } = onError
