@@ -21,7 +21,7 @@ async function startWorker(group: string, connector: Connector): Promise<Worker>
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
     'offset.flush.interval.ms': '60000',
-    'schema.registry.url': cluster.registry as string,
+    'schema.registry.url': cluster.registry,
   }
   return startTestWorker(cluster, { connectors: [connector], properties })
 }

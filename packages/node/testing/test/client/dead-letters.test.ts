@@ -168,7 +168,7 @@ async function migrated(end: number): Promise<TestCluster> {
     const promoted = { 'mirror.promoted': 'true', 'mirror.promoted.offsets': String(suffix ? 1 : end) }
     await root.admin.alterTopicConfigs(`dead${suffix}`, promoted)
   }
-  const bytes = { decode: (all: Uint8Array) => Buffer.from(all) }
+  const bytes = { encode: (all: Uint8Array) => all, decode: (all: Uint8Array): Uint8Array => Buffer.from(all) }
   const formats = { key: bytes, value: bytes }
   for (const { key, value } of await own.records('old.sent-back', { count: 1, timeoutMs: 60_000, ...formats }))
     await root.producer().send({ topic: 'dead.sent-back', key, value })
