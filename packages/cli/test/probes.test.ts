@@ -15,7 +15,7 @@ async function probe(url: string | undefined, path = '/readyz'): Promise<Probe> 
 }
 
 it('/livez and /readyz of a running cluster answer 200, and keep doing so when most nodes are gone', async () => {
-  await using cluster = await createTestCluster({ nodes: 3, http: true })
+  await using cluster = await createTestCluster({ nodes: 3, http: true, secured: false })
   await cluster.client.admin.createTopic({ name: 't', partitions: 3 })
   const [first] = cluster.http
   for (const url of cluster.http) await expect.poll(async () => (await probe(url)).status).toBe(200)
