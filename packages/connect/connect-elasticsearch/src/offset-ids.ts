@@ -28,7 +28,7 @@ export class OffsetIds {
   }
 
   /** Call it for each batch: a copy may have been promoted, so that the records are its own. */
-  doubtOrigins(): void {
+  forgetUnpromotedOrigins(): void {
     for (const source of this.unpromoted) this.origins.delete(source)
     this.unpromoted = []
   }

@@ -52,7 +52,7 @@ export class RecordWriter {
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
-    this.ids.doubtOrigins()
+    this.ids.forgetUnpromotedOrigins()
     const open = (): readonly SinkRecord[] => records.filter((record) => !this.done.has(record))
     for (let left = open(); left.length > 0; left = open()) await this.writeOnce(left)
     for (const { source, offset } of records) this.highest.set(source, Math.max(offset, this.highest.get(source) ?? 0))
