@@ -1,4 +1,4 @@
-import { type ClusterView, Layout, type PartitionSlot } from '@millrace/operations'
+import { byLoad, type ClusterView, Layout, type PartitionSlot } from '@millrace/operations'
 import { ErrorCode } from '@millrace/base'
 import { KafkaError, type PartitionMove } from '@millrace/client'
 import { UsageError } from '../failure.ts'
@@ -38,7 +38,7 @@ function removeOne(layout: Layout, partition: PartitionSlot, inSync: readonly nu
       (a, b) =>
         Number(inSync.includes(a)) - Number(inSync.includes(b)) ||
         Number(a === leader) - Number(b === leader) ||
-        layout.crowd(partition, b, b) - layout.crowd(partition, a, a) ||
+        layout.planner.rackPeers(replicas, b) - layout.planner.rackPeers(replicas, a) ||
         layout.countOn(b) - layout.countOn(a),
     )
   layout.assign(
@@ -49,7 +49,7 @@ function removeOne(layout: Layout, partition: PartitionSlot, inSync: readonly nu
 
 function addOne(layout: Layout, partition: PartitionSlot, factor: number): void {
   const { replicas } = partition
-  const target = layout.targetFor(partition)
+  const target = layout.planner.target(replicas, byLoad(partition))
   if (target === null)
     throw new UsageError(
       `--replication-factor: ${factor} replicas need as many running brokers that accept new partitions; there are ${replicas.length}.`,

@@ -6,6 +6,7 @@ import type { Parts } from './parts.ts'
 import { type Assignment, isReassigning, originOf, settled, targetOf, towards } from './reassignment.ts'
 import type { ResponseOf, RequestOf, Reassignment, ReassignmentResult } from './requests.ts'
 import { PartitionDecider } from './partition-decider.ts'
+import { newReplicasProblem } from './placement.ts'
 import { reassign } from './safe-reassignment.ts'
 import type { ImageState } from './state.ts'
 
@@ -60,7 +61,7 @@ function assignmentFor(
     if (isReassigning(partition)) return settled(originOf(partition))
     throw new Rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'no reassignment of this partition is in progress')
   }
-  checkTarget(state, replicas)
+  checkTarget(state, partition, replicas)
   const factor = targetOf(partition).length
   if (!mayChangeFactor && replicas.length !== factor)
     throw new Rejected(
@@ -71,13 +72,18 @@ function assignmentFor(
 }
 
 /** As in Kafka a broker of the target may be fenced. The reassignment then waits until it is back, or until it is cancelled. */
-function checkTarget(state: ImageState, target: readonly number[]): void {
+function checkTarget(state: ImageState, { replicas }: PartitionImage, target: readonly number[]): void {
   const reject = (message: string): never => {
     throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
   }
   if (target.length === 0) reject('the new assignment names no broker')
   if (new Set(target).size !== target.length) reject('the new assignment names a broker twice')
-  for (const id of target) if (!state.brokers.has(id)) reject(`broker ${id} is not registered`)
+  // A cordoned broker may keep the replica that it has.
+  const problem = newReplicasProblem(
+    state,
+    target.filter((id) => !replicas.includes(id) || !state.brokers.has(id)),
+  )
+  if (problem !== null) reject(problem)
 }
 
 /** The reassignments in progress, by topic. */

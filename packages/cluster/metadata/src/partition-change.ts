@@ -182,7 +182,8 @@ function successionOf(
 
 /**
  * Makes the requested change, and completes the reassignment if its whole target is in sync now. It does not complete with the election of a leader
- * that is not known to be complete, because the other replicas may have records that it lacks, nor while it would remove such a replica.
+ * that is not known to be complete, unless the replicas to remove are lost: they may have records that it lacks. Nor does it complete while
+ * it would remove what may be the best copy.
  */
 function applyChange(
   partition: PartitionImage,
@@ -192,11 +193,15 @@ function applyChange(
   const next = requested.assignment === undefined ? partition : assigned(partition, requested.assignment)
   const outcome = decide(next, requested, rules)
   const target = targetOf(next)
-  if (!isReassigning(next) || outcome.fallback !== null || !target.every((broker) => outcome.isr.includes(broker)))
-    return { next, outcome }
+  if (!isReassigning(next) || !target.every((broker) => outcome.isr.includes(broker))) return { next, outcome }
   if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestCopy(next, broker, rules)))
     return { next, outcome }
   const moved = assigned(next, settled(target))
+  if (outcome.fallback !== null) {
+    const directory = (broker: number): Uuid => outcome.directories[next.replicas.indexOf(broker)] as Uuid
+    if (next.removingReplicas.some((broker) => rules.hasDirectory(broker, directory(broker)))) return { next, outcome }
+    return { next: moved, outcome: { ...outcome, directories: target.map(directory) } }
+  }
   const isr = outcome.isr.filter((broker) => target.includes(broker))
   return { next: moved, outcome: decide(moved, { ...requested, isr }, rules) }
 }

@@ -91,12 +91,22 @@ export function checkedAssignments(
   return assignments
 }
 
+/** Why a client may not put new replicas on these brokers; null if it may. */
+export function newReplicasProblem(state: ImageState, brokers: readonly number[]): string | null {
+  for (const id of brokers) {
+    if (!state.brokers.has(id)) return `broker ${id} is not registered`
+    if (isCordoned(state, id))
+      return `broker ${id} is cordoned and takes no new replicas: choose another broker, or remove its cordoned.log.dirs`
+  }
+  return null
+}
+
 function assignmentProblem(state: ImageState, replicas: readonly number[], factor: number): string | null {
   if (replicas.length === 0) return 'it names no broker'
   if (new Set(replicas).size !== replicas.length) return 'it names a broker twice'
   if (replicas.length !== factor) return `it has ${replicas.length} replicas, but the other partitions have ${factor}`
-  const unknown = replicas.find((id) => !state.brokers.has(id))
-  if (unknown !== undefined) return `broker ${unknown} is not registered`
+  const problem = newReplicasProblem(state, replicas)
+  if (problem !== null) return problem
   const alive = replicas.some((id) => {
     const broker = state.brokers.get(id)
     return broker !== undefined && isActive(broker)

@@ -32,9 +32,17 @@ export function reassign(
   checkCompared(decider, partition, assignment)
   const record = decider.change(partition, { assignment })
   const change = record?.value as RecordValue<'partitionChange'> | undefined
-  if (change?.leader === -1 && partition.leader !== -1)
-    throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'the partition would have no leader')
+  if (change !== undefined) checkSuccessor(partition, change.leader)
   return record
+}
+
+/** A leader is replaced only by a replica with all acknowledged records, even if the topic allows unclean elections. */
+function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number): void {
+  if (leader === -1 || isr.includes(successor) || elr.includes(successor)) return
+  throw new Rejected(
+    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    'the partition would have no leader with all records: wait until another replica is in sync',
+  )
 }
 
 /** Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records. */

@@ -139,6 +139,37 @@ describe('a reassignment', () => {
     expect(other.partition('t')).toMatchObject({ leader: 4, replicas: [4], isr: [4], leaderRecovery: 'recovered' })
   })
 
+  test.each(['before', 'after'])('ends if the only replica is unregistered %s an unclean election', (when) => {
+    const cluster = six([3])
+    cluster.fence(3)
+    if (when === 'before') cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
+    cluster.reassign('t', [2])
+    cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })
+    if (when === 'after') cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
+    expect(cluster.partition('t')).toMatchObject({ replicas: [2], leader: 2, isr: [2], removingReplicas: [] })
+  })
+
+  test.each([[null], [[2, 4]]])('is not changed to %j if that would elect a stale replica', (target) => {
+    const cluster = six([1, 2], { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '2' })
+    cluster.reassign('t', [3, 2])
+    cluster.propose('t', [1])
+    cluster.propose('t', [1, 3])
+    cluster.fence(1)
+    expect(cluster.reassign('t', target)).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT)
+    expect(cluster.partition('t')).toMatchObject({ leader: 3, leaderRecovery: 'recovered' })
+  })
+
+  test('adds no replica to a cordoned broker, which may keep those that it has', () => {
+    const cluster = six([1, 2])
+    for (const id of ['1', '4']) cluster.configure('broker', id, { 'cordoned.log.dirs': '*' })
+    expect(cluster.reassign('t', [4, 2])).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT)
+    for (const target of [[1, 3], [5, 3], null]) expect(cluster.reassign('t', target)).toBe(ErrorCode.NONE)
+    const topics = [{ topic: 't', count: 2, assignments: [[2, 4]] }]
+    expect(cluster.ask({ kind: 'createPartitions', validateOnly: false, topics })).toMatchObject([
+      { error: ErrorCode.INVALID_REPLICA_ASSIGNMENT, message: expect.stringContaining('4 is cordoned') as string },
+    ])
+  })
+
   test('ends when the topic is deleted', () => {
     const cluster = six()
     const { id } = cluster.image.topicByName('t') as { id: string }

@@ -1,7 +1,14 @@
 export { type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
 export { cordon, drainOf, emptyBroker, rejectHidden, rejectStuck, uncordon } from './drain.ts'
-export { type BrokerLoad, Layout, type PartitionSlot, type PlannedBroker, type PlannedPartition } from './layout.ts'
+export {
+  type BrokerLoad,
+  byLoad,
+  Layout,
+  type PartitionSlot,
+  type PlannedBroker,
+  type PlannedPartition,
+} from './layout.ts'
 export { Mover, type MoverParts, withMover } from './mover.ts'
 export { movesEnded } from './moving.ts'
 export { balanceSteps, drainSteps, type Plan, planBalance, type PlannedMove, type StuckReplica } from './plan.ts'

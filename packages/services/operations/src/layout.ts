@@ -1,4 +1,4 @@
-import { rackCrowd, rackOf } from '@millrace/base'
+import { type BrokerOrder, ReplicaPlanner } from '@millrace/base'
 
 /** A partition with its present assignment, the preferred leader first. */
 export interface PlannedPartition {
@@ -75,7 +75,7 @@ export class PartitionSet {
 /** A broker with its replicas in the planned assignment. */
 export class BrokerSlot {
   readonly id: number
-  readonly rack: string
+  readonly rack: string | null
   readonly isRunning: boolean
   readonly isOpen: boolean
   readonly replicas = new PartitionSet()
@@ -85,7 +85,7 @@ export class BrokerSlot {
 
   constructor({ id, rack, isRunning, isOpen }: PlannedBroker) {
     this.id = id
-    this.rack = rackOf(id, rack)
+    this.rack = rack
     this.isRunning = isRunning
     this.isOpen = isOpen
   }
@@ -101,6 +101,7 @@ export class Layout {
   readonly partitions: readonly PartitionSlot[]
   /** The brokers that get new replicas. */
   readonly open: readonly BrokerSlot[]
+  readonly planner: ReplicaPlanner<BrokerSlot>
   /** How often the assignment was changed. */
   changes = 0
   private readonly brokers = new Map<number, BrokerSlot>()
@@ -110,6 +111,7 @@ export class Layout {
     this.partitions = partitions.map((planned) => new PartitionSlot(planned))
     for (const partition of this.partitions) this.put(partition)
     this.open = [...this.brokers.values()].filter(({ isRunning, isOpen }) => isRunning && isOpen)
+    this.planner = new ReplicaPlanner(brokers, this.open)
   }
 
   isRegistered(id: number): boolean {
@@ -149,46 +151,18 @@ export class Layout {
     this.assign(partition, [broker, ...partition.replicas.filter((id) => id !== broker)])
   }
 
-  /** How many other replicas of the partition would be in the rack of `broker` if the one on `without` were not there. */
-  crowd({ replicas }: PartitionSlot, without: number, broker: number): number {
-    return rackCrowd(replicas, { broker, without }, this)
-  }
-
-  /**
-   * The open broker that is best for a replica: in the rack with the fewest replicas of the partition, and with the fewest itself. The replica leaves the broker `from`; without
-   * it the partition gets one more.
-   */
-  targetFor(partition: PartitionSlot, from = -1): BrokerSlot | null {
-    const { topic, replicas } = partition
-    let best: BrokerSlot | null = null
-    let bestScore: readonly number[] = []
-    for (const broker of this.open) {
-      if (replicas.includes(broker.id)) continue
-      const crowd = this.crowd(partition, from, broker.id)
-      const score = [crowd, broker.replicas.size, broker.replicas.countOf(topic), broker.bytes, broker.id]
-      if (best !== null && !isLess(score, bestScore)) continue
-      best = broker
-      bestScore = score
-    }
-    return best
-  }
-
   /** Whether a replica can move, and no rack gets more replicas of the partition than the old one had. */
   mayMove(partition: PartitionSlot, from: number, to: number): boolean {
     return (
       !partition.replicas.includes(to) &&
       this.canFinish(partition, from) &&
-      this.crowd(partition, from, to) <= this.crowd(partition, from, from)
+      this.planner.keepsRackSpread(partition.replicas, { from, to })
     )
   }
 
   /** Whether all brokers of a partition run, apart from the one that it leaves. A move completes only when all its replicas are in sync. */
   canFinish({ replicas }: PartitionSlot, without?: number): boolean {
     return replicas.every((id) => id === without || this.isRunning(id))
-  }
-
-  rackOf(broker: number): string {
-    return this.brokers.get(broker)?.rack ?? rackOf(broker, null)
   }
 
   private put(partition: PartitionSlot): void {
@@ -216,7 +190,11 @@ export class Layout {
   }
 }
 
-function isLess(a: readonly number[], b: readonly number[]): boolean {
-  const at = a.findIndex((value, index) => value !== b[index])
-  return at !== -1 && (a[at] as number) < (b[at] as number)
+/** Prefers the broker with the fewest replicas, then with the fewest of this topic, then with the least data. */
+export function byLoad({ topic }: PartitionSlot): BrokerOrder<BrokerSlot> {
+  return (a, b) =>
+    a.replicas.size - b.replicas.size ||
+    a.replicas.countOf(topic) - b.replicas.countOf(topic) ||
+    a.bytes - b.bytes ||
+    a.id - b.id
 }

@@ -4,6 +4,7 @@ import { evenLeaders, evenReplicas } from './even-out.ts'
 import {
   type BrokerLoad,
   type BrokerSlot,
+  byLoad,
   Layout,
   type PartitionSlot,
   type PlannedBroker,
@@ -57,7 +58,11 @@ export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: rea
   return planOf(layout, before, stuck)
 }
 
-/** Plans the moves after which a broker has no replicas. No other replica moves. */
+/**
+ * Plans the moves after which a broker has no replicas. No replica of another running broker moves. If the drained broker is down, its
+ * partitions also leave the other brokers that are down: a move completes only when its whole target is in sync, so two lost brokers
+ * would wait for each other.
+ */
 export function planDrain(
   drained: number,
   brokers: readonly PlannedBroker[],
@@ -78,7 +83,10 @@ export function* drainSteps(
   )
   const before = layout.loads()
   const concerned = layout.partitions.filter(({ replicas }) => replicas.includes(drained))
-  const stuck = yield* vacate(layout, concerned, (id) => id === drained || !layout.isRegistered(id))
+  const goes: Goes = layout.isRunning(drained)
+    ? (id) => id === drained || !layout.isRegistered(id)
+    : (id) => !layout.isRunning(id)
+  const stuck = yield* vacate(layout, concerned, goes)
   return planOf(layout, before, stuck)
 }
 
@@ -99,16 +107,13 @@ function* vacate(layout: Layout, partitions: readonly PartitionSlot[], goes: Goe
 /** Moves the replicas of one partition. If a broker can't be left, the partition stays as it is, and the broker is returned. */
 function stuckOn(layout: Layout, partition: PartitionSlot, goes: Goes): number | null {
   const before = partition.replicas
+  const leaving = before.filter(goes)
+  if (leaving.length === 0) return null
   // One of the present brokers must have the records.
   const canMove = before.every((id) => goes(id) || layout.isRunning(id)) && before.some((id) => layout.isRunning(id))
-  for (const broker of before.filter(goes)) {
-    const target = canMove ? layout.targetFor(partition, broker) : null
-    if (target === null) {
-      layout.assign(partition, before)
-      return broker
-    }
-    layout.move(partition, broker, target.id)
-  }
+  const after = canMove ? layout.planner.replace(before, leaving, byLoad(partition)) : null
+  if (after === null) return leaving[0] as number
+  layout.assign(partition, after)
   if (before.slice(0, 1).some(goes)) leadWhereFewest(layout, partition)
   return null
 }
@@ -117,9 +122,8 @@ function stuckOn(layout: Layout, partition: PartitionSlot, goes: Goes): number |
 function spreadOverRacks(layout: Layout): Steps {
   return inSteps(layout.partitions, (partition) => {
     for (const id of partition.replicas) {
-      const crowd = layout.canFinish(partition, id) ? layout.crowd(partition, id, id) : 0
-      const target = crowd === 0 ? null : layout.targetFor(partition, id)
-      if (target !== null && layout.crowd(partition, id, target.id) < crowd) layout.move(partition, id, target.id)
+      const move = layout.planner.spread(partition.replicas, byLoad(partition), [id])
+      if (move !== null && layout.canFinish(partition, id)) layout.move(partition, id, move.to)
     }
   })
 }

@@ -169,6 +169,21 @@ describe('a balance plan for', () => {
 })
 
 describe('a drain plan', () => {
+  it('replaces another stopped broker only if the drained one is stopped, too', () => {
+    const brokers = [1, 2, 3, 4, 5].map((id) => ({ ...broker(id), isRunning: id <= 3 }))
+    expect(
+      planDrain(
+        4,
+        brokers,
+        topic([
+          [1, 4, 5],
+          [1, 5],
+        ]),
+      ).moves,
+    ).toMatchObject([{ to: [1, 2, 3] }])
+    expect(planDrain(1, brokers, topic([[1, 5]]))).toMatchObject({ moves: [], stuck: [{ broker: 1 }] })
+  })
+
   it.each(SEEDS)('takes everything from one broker, and moves nothing else (seed %i)', (seed) => {
     const given = drawn(seed, 'no racks')
     const plan = planDrain(0, given.brokers, given.partitions)

@@ -1,4 +1,4 @@
-import { rackCrowd, rackOf } from '@millrace/base'
+import { type RackedBroker, ReplicaPlanner } from '@millrace/base'
 import type { ImageState } from '../state.ts'
 import type { BrokerWatch } from './broker-watch.ts'
 import type { BalancerMove } from './stored.ts'
@@ -12,8 +12,7 @@ export interface Choice {
   readonly reason: string
 }
 
-interface Load {
-  readonly id: number
+interface Load extends RackedBroker {
   replicas: number
   leaders: number
 }
@@ -27,24 +26,19 @@ export class Loads {
   private readonly state: ImageState
   private readonly watch: BrokerWatch
   private readonly open = new Map<number, Load>()
-  /** The open brokers of each rack, those with the fewest replicas first. */
-  private readonly racks: ReadonlyMap<string, Load[]>
+  private readonly planner: ReplicaPlanner<Load>
   private fewest = 0
 
   constructor(state: ImageState, watch: BrokerWatch, moves: Iterable<BalancerMove>) {
     this.state = state
     this.watch = watch
     const { replicas } = state
-    for (const id of state.brokers.keys())
+    for (const { id, rack } of state.brokers.values())
       if (watch.isOpen(id))
-        this.open.set(id, { id, replicas: replicas.replicasOn(id), leaders: replicas.preferredOn(id) })
+        this.open.set(id, { id, rack, replicas: replicas.replicasOn(id), leaders: replicas.preferredOn(id) })
     for (const { from, to } of moves) for (const id of from) if (!to.includes(id)) this.add(id, 'replicas', -1)
-    this.racks = Map.groupBy(this.open.values(), ({ id }) => this.rackOf(id))
-    this.sort()
-  }
-
-  rackOf(id: number): string {
-    return rackOf(id, this.state.brokers.get(id)?.rack)
+    this.planner = new ReplicaPlanner(state.brokers.values(), this.open.values())
+    this.findFewest()
   }
 
   /** Counts a change that was decided. */
@@ -53,19 +47,18 @@ export class Loads {
     for (const id of to) this.add(id, 'replicas', 1)
     this.add(from[0] as number, 'leaders', -1)
     this.add(to[0] as number, 'leaders', 1)
-    this.sort()
+    this.findFewest()
   }
 
   /** Replaces the brokers in `gone`. Null if one has no successor that keeps the spread across racks. */
   replacement(replicas: readonly number[], gone: readonly number[]): Choice | null {
-    let to = replicas
-    for (const id of gone) {
-      const target = this.targetFor(to, id)
-      // The rack of an unregistered broker is unknown.
-      const allowed = this.state.brokers.has(id) ? this.crowd(to, id, id) : Number.POSITIVE_INFINITY
-      if (target === null || this.crowd(to, id, target.id) > allowed) return null
-      to = to.with(to.indexOf(id), target.id)
-    }
+    const { planner, state } = this
+    const to = planner.replace(replicas, gone, byReplicas)
+    if (to === null) return null
+    // The rack of an unregistered broker is unknown, so any rack may succeed it.
+    const registered = replicas.filter((id) => state.brokers.has(id))
+    const successors = planner.replace(registered, gone, byReplicas) as readonly number[]
+    if (planner.rackPairs(successors) > planner.rackPairs(registered)) return null
     const why = (id: number): string => `broker ${id} ${this.watch.lost.has(id) ? 'is lost' : 'was unregistered'}`
     return { to, reason: gone.map(why).join(', ') }
   }
@@ -73,18 +66,25 @@ export class Loads {
   /** Moves a replica to a rack with fewer replicas of the partition, or else to a broker with clearly fewer replicas. */
   evenReplicas(replicas: readonly number[]): Choice | null {
     const sources = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => b.replicas - a.replicas)
-    let even: Choice | null = null
-    for (const source of sources) {
-      const crowd = this.crowd(replicas, source.id, source.id)
-      if (crowd === 0 && (even !== null || !exceeds(source.replicas, this.fewest))) continue
-      const target = this.targetFor(replicas, source.id)
-      const crowdThere = target === null ? Number.POSITIVE_INFINITY : this.crowd(replicas, source.id, target.id)
-      if (target === null || crowdThere > crowd) continue
-      const to = replicas.with(replicas.indexOf(source.id), target.id)
-      if (crowdThere < crowd) return { to, reason: `${crowd + 1} replicas share rack ${this.rackOf(source.id)}` }
-      if (exceeds(source.replicas, target.replicas)) even ??= { to, reason: comparison('replicas', source, target) }
+    const { planner } = this
+    const moved = (from: number, to: number): readonly number[] => replicas.with(replicas.indexOf(from), to)
+    const spread = planner.spread(
+      replicas,
+      byReplicas,
+      sources.map(({ id }) => id),
+    )
+    if (spread !== null) {
+      const { from, to } = spread
+      const reason = `${planner.rackPeers(replicas, from) + 1} replicas share rack ${this.open.get(from)?.rack}`
+      return { to: moved(from, to), reason }
     }
-    return even
+    for (const source of sources) {
+      const target = exceeds(source.replicas, this.fewest) ? planner.target(replicas, byReplicas, source.id) : null
+      if (target === null || !exceeds(source.replicas, target.replicas)) continue
+      if (planner.keepsRackSpread(replicas, { from: source.id, to: target.id }))
+        return { to: moved(source.id, target.id), reason: comparison('replicas', source, target) }
+    }
+    return null
   }
 
   /** Makes a replica on a broker with clearly fewer leaders the preferred leader. */
@@ -96,37 +96,19 @@ export class Loads {
     return { to, reason: comparison('leaders', source, target) }
   }
 
-  /** The open broker in the rack with the fewest replicas of the partition, and then with the fewest replicas of its own. */
-  private targetFor(replicas: readonly number[], without: number): Load | null {
-    let best: Load | null = null
-    let bestCrowd = Number.POSITIVE_INFINITY
-    for (const rack of this.racks.values()) {
-      const load = rack.find(({ id }) => !replicas.includes(id))
-      if (load === undefined) continue
-      const crowd = this.crowd(replicas, without, load.id)
-      if (crowd > bestCrowd || (crowd === bestCrowd && best !== null && best.replicas <= load.replicas)) continue
-      best = load
-      bestCrowd = crowd
-    }
-    return best
-  }
-
-  private crowd(replicas: readonly number[], without: number, broker: number): number {
-    return rackCrowd(replicas, { broker, without }, this)
-  }
-
   private add(id: number, what: 'replicas' | 'leaders', amount: number): void {
     const load = this.open.get(id)
     if (load !== undefined) load[what] += amount
   }
 
-  private sort(): void {
+  private findFewest(): void {
     this.fewest = Number.POSITIVE_INFINITY
-    for (const rack of this.racks.values()) {
-      rack.sort((a, b) => a.replicas - b.replicas || a.id - b.id)
-      this.fewest = Math.min(this.fewest, (rack[0] as Load).replicas)
-    }
+    for (const { replicas } of this.open.values()) this.fewest = Math.min(this.fewest, replicas)
   }
+}
+
+function byReplicas(a: Load, b: Load): number {
+  return a.replicas - b.replicas || a.id - b.id
 }
 
 function exceeds(more: number, fewer: number): boolean {
