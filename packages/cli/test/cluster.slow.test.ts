@@ -1,3 +1,4 @@
+import { MoveThrottle } from '@millrace/operations'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -105,10 +106,7 @@ describe('millrace cluster', () => {
     const assignments = Array.from({ length: 120 }, () => [1])
     await admin.createTopic({ name: 't', assignments })
     // What a command that was killed has left.
-    await admin.configs.alter([
-      { type: 'broker', name: '1', changes: { [LEADER_RATE]: '1000' } },
-      { type: 'topic', name: 't', changes: { [THROTTLED]: '0:1' } },
-    ])
+    await new MoveThrottle(admin, 1000).cover([{ topic: 't', partition: 0, sources: [1], added: [2] }])
     const drain = start(['cluster', 'drain', '1', '--json', ...connectTo(cluster)])
     await until(async () => (await admin.reassignments()).length > 0)
     drain.kill('SIGINT')
@@ -146,8 +144,7 @@ describe('millrace cluster', () => {
     for (let at = 0; at < 4; at++) await cluster.send('held', [{ value: 'x'.repeat(900_000) }])
     /** Moves the partition at one byte a second. */
     const begin = async (): Promise<void> => {
-      await admin.configs.alter([{ type: 'topic', name: 'held', changes: { [THROTTLED]: '0:1' } }])
-      await admin.configs.alter([{ type: 'broker', name: '1', changes: { [LEADER_RATE]: '1' } }])
+      await new MoveThrottle(admin, 1).cover([{ topic: 'held', partition: 0, sources: [1], added: [2] }])
       // Broker 2 could otherwise have copied everything before broker 1 knows of the limit.
       await until(async () => {
         const [settings = []] = await admin.configs.describe([{ type: 'broker', name: '1' }])
@@ -159,7 +156,7 @@ describe('millrace cluster', () => {
     expect((await command('balance', '--cancel')).stdout).toBe('held-0 stays on 1.\n')
     expect((await admin.describeTopic('held')).partitions[0]?.replicas).toEqual([1])
     await begin()
-    const { stdout, stderr } = await command('drain', '1')
+    const { stdout, stderr } = await command('drain', '1', '--throttle', '100MB')
     expect(stderr).toContain('Finishing 1 partition of an earlier command first.')
     expect(stdout).toMatch(/^Broker 1 has no partitions: 1 partition moved, .* copied/)
     expect((await admin.describeTopic('held')).partitions[0]?.replicas).toEqual([2])

@@ -1,12 +1,4 @@
-import {
-  type OngoingMove,
-  cancelMoves,
-  type ClusterView,
-  finishOngoing,
-  type Mover,
-  type PlannedMove,
-  withMover,
-} from '@millrace/operations'
+import { type OngoingMove, cancelMoves, type Mover, type PlannedMove, withMover } from '@millrace/operations'
 import type { Client } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
 import type { ClusterOptions } from '../connect.ts'
@@ -64,11 +56,9 @@ export async function runMoves(
   return stop
 }
 
-/** Completes the reassignments of an earlier command, so that new ones can be planned, and returns the cluster as it is then. */
-export function finishEarlier(client: Client, { mover }: MoveRun, leaving?: number): Promise<ClusterView> {
-  const waiting = ({ length }: readonly OngoingMove[]): void =>
-    note(`Finishing ${partitionsText(length)} of an earlier command first.`)
-  return finishOngoing(client, mover, { leaving, waiting })
+/** Says that a command waits for reassignments that it has not started. */
+export function noteEarlier({ length }: readonly OngoingMove[]): void {
+  note(`Finishing ${partitionsText(length)} of an earlier command first.`)
 }
 
 /** Cancels those of the moves in progress that are `meant`, and prints them. */

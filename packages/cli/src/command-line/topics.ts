@@ -43,9 +43,12 @@ export function addTopic(program: Command): void {
       'assign a partition to these brokers, preferred leader first, as in 0=1,2,3; may be repeated',
       collect,
     )
-    .option('--brokers <ids>', 'spread all partitions, or those given with --partition N, across these brokers')
+    .option(
+      '--brokers <ids>',
+      'spread all partitions, or those given with --partition N, across these brokers and their racks',
+    )
     .option('--cancel', 'cancel the reassignments of the topic, or of the partitions given with --partition N')
-    .option('--wait', 'wait until the new replicas have caught up')
+    .option('--wait', 'wait until the new replicas have caught up; fail if a move is cancelled')
     .action(async (name, options) => (await import('../commands/reassign.ts')).reassign(name, options))
   withCluster(topic.command('elect [name]'))
     .description('run a preferred leader election, for this topic or all topics')

@@ -1,10 +1,10 @@
 import { sizeText } from '@millrace/base'
-import { type ClusterView, type Plan, planBalance, viewCluster } from '@millrace/operations'
+import { type ClusterView, finishOngoing, type Plan, planBalance, viewCluster } from '@millrace/operations'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
   cancelRunning,
   checkMoveOptions,
-  finishEarlier,
+  noteEarlier,
   type MoveOptions,
   type MoveRun,
   runMoves,
@@ -24,13 +24,12 @@ export async function balance(options: MoveOptions): Promise<void> {
       return isBalanced(view, plan) ? nothingToDo(options) : printPlan(plan, view, options.json)
     }
     await runMoves(client, options, async (run) => {
-      const view = await finishEarlier(client, run)
+      const view = await finishOngoing(client, run.mover, { waiting: noteEarlier })
       const plan = planBalance(view.brokers, view.partitions)
       warnOf(view, plan)
       if (isBalanced(view, plan) && run.progress.partitions === 0) return nothingToDo(options)
       printPlan(plan, view, options.json)
-      await run.mover.run(plan.moves)
-      if (!run.stop.aborted) await run.mover.elect()
+      await run.mover.balance(plan.moves)
       report(run, plan, options)
     })
   })

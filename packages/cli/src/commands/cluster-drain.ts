@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  cordon,
+  checkEmpty,
+  type ClusterView,
   drainOf,
   emptyBroker,
   LONG_TIMEOUT,
+  type Plan,
   quorumMembers,
   rejectHidden,
   sparesText,
@@ -19,7 +21,7 @@ import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
   cancelRunning,
   checkMoveOptions,
-  finishEarlier,
+  noteEarlier,
   type MoveOptions,
   type MoveRun,
   runMoves,
@@ -51,12 +53,11 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
         `Broker ${id} is not registered.`,
         `The brokers are ${view.brokers.map((one) => one.id).join(', ')}.`,
       )
-    if (options.cancel === true) return cancel(client, broker, options)
+    if (options.cancel === true) return cancel(client, id, options)
     await rejectHidden(client, view, id)
     const plan = drainOf(view, id)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const hasVote = options.remove === true && (await announceRemoval(client, id))
-    if (broker.isRunning) await cordon(client, id)
     // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.
     const emptied = async (): Promise<boolean> => {
       if (hasVote) await removeVote(client, { id, options })
@@ -81,10 +82,11 @@ interface Emptying extends Drain {
 /** Moves partitions until the broker has none, also those that were created meanwhile. */
 async function empty(client: Client, { run, id, options, emptied }: Emptying): Promise<void> {
   const { mover, progress, stop } = run
-  const view = await finishEarlier(client, run, id)
-  const plan = drainOf(view, id)
-  if (plan.moves.length > 0) printPlan(plan, view, options.json)
-  await emptyBroker(client, plan, { id, mover, stop })
+  const planned = (plan: Plan, view: ClusterView): void => {
+    progress.endLine()
+    printPlan(plan, view, options.json)
+  }
+  await emptyBroker(client, { id, mover, stop, planned, waiting: noteEarlier })
   progress.endLine()
   const canStop = !stop.aborted && (await emptied())
   const { partitions: movedPartitions, bytes: movedBytes } = progress
@@ -132,19 +134,17 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
     await sleep(POLL_INTERVAL_MS)
   waiting?.end()
   if (stop.aborted) return note(`Broker ${id} is still registered.`)
+  await checkEmpty({ admin }, id)
   await admin.unregisterBroker(id, LONG_TIMEOUT)
   if (options.json === true) printJson({ event: 'removed', broker: id })
   else print(`Removed broker ${id} from the cluster.\n`)
 }
 
-async function cancel(
-  client: Client,
-  { id, isRunning }: { readonly id: number; readonly isRunning: boolean },
-  options: DrainOptions,
-): Promise<void> {
+async function cancel(client: Client, id: number, options: DrainOptions): Promise<void> {
+  // First, so that a drain that is still running ends instead of starting the moves again.
+  const isOpen = await uncordon(client, id)
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
-  if (!isRunning) return note(`Broker ${id} is not running. Start it and run this again to undo the drain.`)
-  await uncordon(client, id)
+  if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)
   if (options.json === true) printJson({ event: 'open', broker: id })
   else print(`Broker ${id} accepts new partitions again.\n`)
   note('To move existing partitions to it: millrace cluster balance')

@@ -1,9 +1,9 @@
-import { movesEnded } from '@millrace/operations'
-import { ErrorCode } from '@millrace/base'
+import { awaitMoves, cordonStates, type MissedMove, type MoveTarget } from '@millrace/operations'
+import { countOf, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/base'
 import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printError, printJson, printTable } from '../output.ts'
+import { note, print, printError, printJson, printTable } from '../output.ts'
 
 interface ReassignOptions extends ClusterOptions {
   readonly partition?: readonly string[]
@@ -30,18 +30,50 @@ async function move(client: Client, topic: string, options: ReassignOptions): Pr
   const moves =
     options.cancel === true ? await cancellations(client, topic, options) : await wanted(client, topic, options)
   await client.admin.reassign(topic, moves)
-  if (options.wait === true)
-    await movesEnded(
-      client,
-      moves.map(({ partition }) => ({ topic, partition })),
-    )
-  if (options.json === true) for (const one of moves) printJson({ topic, ...one, arrived: options.wait === true })
+  const targets = moves.flatMap(({ partition, replicas: to }) => (to === null ? [] : [{ topic, partition, to }]))
+  await warnOfSharedRacks(client, targets)
+  const missed = options.wait === true ? await awaitMoves(client, targets) : []
+  const failed = new Set(missed.map(({ partition }) => partition))
+  if (options.json === true)
+    for (const one of moves) printJson({ topic, ...one, arrived: options.wait === true && !failed.has(one.partition) })
   else if (moves.length === 0) printError(`No reassignments of ${topic} are in progress.\n`)
   else
-    for (const { partition, replicas } of moves) {
+    for (const { partition, replicas } of moves.filter((one) => !failed.has(one.partition))) {
       const to = replicas === null ? 'back' : `to ${replicas.join(', ')}`
       print(`${options.wait === true ? 'Moved' : 'Moving'} ${topic}-${partition} ${to}.\n`)
     }
+  if (missed.length > 0)
+    throw new MillraceError('REQUEST_REFUSED', missed.map(missedText).join(' '), {
+      fix: 'Another client has cancelled or replaced the move. "millrace changes" shows which.',
+    })
+}
+
+function missedText({ topic, partition, to, actual }: MissedMove): string {
+  const state = actual === null ? 'the topic was deleted' : `it is on ${actual.join(', ')}`
+  return `${topic}-${partition} was not moved to ${to.join(', ')}: ${state}.`
+}
+
+/** The brokers that the user has named are used even if they share a rack. */
+async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
+  const { brokers } = await admin.describeCluster()
+  const planner = new ReplicaPlanner(brokers, brokers)
+  const { length } = targets.filter(({ to }) => planner.spread(to) !== null)
+  if (length > 0)
+    note(
+      `${countOf(length, 'partition')} will have several replicas in one rack. To avoid that, name brokers of more racks.`,
+    )
+}
+
+/** A planner for the brokers of `--brokers`, without the cordoned ones. The controller refuses one that is not registered. */
+async function plannerFor(client: Client, ids: readonly number[]): Promise<ReplicaPlanner> {
+  const { brokers } = await client.admin.describeCluster({ includeFenced: true })
+  const cordoned = await cordonStates(client, ids)
+  const open = ids.filter((id) => cordoned.get(id) !== true)
+  for (const id of ids) if (!open.includes(id)) note(`Broker ${id} is left out, because it is cordoned.`)
+  return new ReplicaPlanner(
+    brokers,
+    open.map((id) => brokers.find((one) => one.id === id) ?? { id, rack: null }),
+  )
 }
 
 async function cancellations(
@@ -68,20 +100,25 @@ async function wanted(client: Client, topic: string, options: ReassignOptions): 
       `topic ${topic} partition ${strange}`,
       'there is no such partition',
     )
-  return partitions
+  const chosen = partitions
     .filter(({ partition }) => only.length === 0 || only.includes(partition))
     .map(({ partition, replicas }) => {
-      const factor = replicas.length - (under.get(partition)?.removing.length ?? 0)
-      if (factor > ids.length)
-        throw new UsageError(
-          `Partition ${partition} has ${factor} replicas, but --brokers has only ${ids.length}.`,
-          'Give at least that many brokers, or use --partition N=BROKERS to change the number of replicas.',
-        )
+      const moving = under.get(partition)
       return {
         partition,
-        replicas: Array.from({ length: factor }, (_, at) => ids[(partition + at) % ids.length] as number),
+        factor: moving === undefined ? replicas.length : moving.replicas.length - moving.removing.length,
       }
     })
+  const assignments = (await plannerFor(client, ids)).distribute(chosen)
+  return chosen.map(({ partition, factor }, at) => {
+    const replicas = assignments[at] ?? null
+    if (replicas !== null) return { partition, replicas }
+    const available = factor > ids.length ? `only ${ids.length}` : 'too few that are not cordoned'
+    throw new UsageError(
+      `Partition ${partition} has ${countOf(factor, 'replica')}, but --brokers has ${available}.`,
+      'Give at least that many brokers, or use --partition N=BROKERS to change the number of replicas.',
+    )
+  })
 }
 
 /** `0=4,5,6`. */

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   BatchError,
   type BrokerDescription,
@@ -6,11 +7,23 @@ import {
   type LogDir,
   type Reassignment,
   type TopicMetadata,
+  type TopicPartition,
 } from '@millrace/client'
 import type { PlannedBroker, PlannedPartition } from './layout.ts'
 import type { PlannedMove } from './plan.ts'
 
 type Admin = Client['admin']
+
+/** What operations need of a `Client`. */
+export interface AdminClient {
+  readonly admin: Admin
+  /** Replaces the real timer, in the simulator. */
+  readonly sleep?: (ms: number) => Promise<void>
+}
+
+export function pause(client: AdminClient, ms: number): Promise<void> {
+  return client.sleep?.(ms) ?? sleep(ms)
+}
 
 /** Long enough for the election of a controller while partitions move. */
 export const LONG_TIMEOUT = { timeoutMs: 60_000 }
@@ -21,10 +34,11 @@ export const METADATA_DELAY_MS = 1_000
 /** The brokers and partitions of a cluster, as plans need them. */
 export interface ClusterView {
   readonly brokers: readonly (PlannedBroker & BrokerDescription)[]
-  /** Those that are being moved have their new replicas, unless the move cannot complete. */
+  /** Where the replicas will be, which is what plans start from: at the target of a move in progress, unless it cannot complete. */
   readonly partitions: readonly PlannedPartition[]
   /** The moves in progress. */
   readonly moving: readonly OngoingMove[]
+  /** Where the replicas are, including those that a move adds or removes. */
   readonly topics: readonly TopicMetadata[]
   readonly logDirs: readonly LogDir[]
 }
@@ -80,6 +94,26 @@ export function plannedMove(
     to: replicas.filter((id) => !removing.includes(id)),
     copiedBytes: adding.length * (bytes ?? 0),
   }
+}
+
+/** The IDs of the brokers that are not fenced. */
+export async function runningBrokers(admin: Admin): Promise<readonly number[]> {
+  return (await admin.describeCluster(LONG_TIMEOUT)).brokers.map(({ id }) => id)
+}
+
+/** The metadata of these partitions' topics, by {@link nameOf}. Deleted topics are missing. */
+export async function describePartitions(
+  admin: Admin,
+  wanted: readonly TopicPartition[],
+): Promise<ReadonlyMap<string, TopicMetadata['partitions'][number]>> {
+  const names = [...new Set(wanted.map(({ topic }) => topic))]
+  const topics =
+    names.length === 0 ? [] : await admin.describeTopics(names, LONG_TIMEOUT).catch(succeededItems<TopicMetadata>)
+  return new Map(
+    topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map((one) => [nameOf({ topic, partition: one.partition }), one]),
+    ),
+  )
 }
 
 /** The log directories of the brokers that respond, or only of some. */

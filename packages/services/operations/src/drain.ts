@@ -1,11 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode, MillraceError } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
-import { type ClusterView, LONG_TIMEOUT, METADATA_DELAY_MS, viewCluster } from './cluster-view.ts'
-import type { Mover } from './mover.ts'
+import { MillraceError } from '@millrace/base'
+import { type AdminClient, type ClusterView, METADATA_DELAY_MS, pause, viewCluster } from './cluster-view.ts'
 import { type Plan, planDrain, type StuckReplica } from './plan.ts'
 
-const CORDON = 'cordoned.log.dirs'
 const MAX_POLLS = 3
 
 /** The plan that empties a broker. Throws the reason if a replica can't go anywhere. */
@@ -22,13 +18,28 @@ export function rejectStuck(view: ClusterView, id: number, { stuck }: Plan): voi
       fix: 'Start or add a broker first.',
     })
   if (stuck.length > 0) throw refusal(view, id, stuck)
+  rejectLeaderless(view, id)
+}
+
+/** Nothing is copied without a leader, and a stopped broker may have the only complete replica. */
+function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
+  if (brokers.some((one) => one.id === id && one.isRunning)) return
+  const offline = topics.filter(({ partitions }) =>
+    partitions.some(({ leader, replicas }) => leader < 0 && replicas.includes(id)),
+  )
+  if (offline.length > 0)
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `Broker ${id} can't be drained: partitions of ${offline.map(({ name }) => name).join(', ')} have no leader to copy from.`,
+      { fix: 'Start their brokers, or accept the loss of records: millrace topic elect TOPIC --unclean' },
+    )
 }
 
 /**
  * Throws if the broker may have partitions of topics that the user may not see. They would stay there, and their records would be lost with the broker. Of a broker that
  * does not respond nobody knows them, so then no topic may be hidden.
  */
-export async function rejectHidden({ admin }: Client, view: ClusterView, id: number): Promise<void> {
+export async function rejectHidden(client: AdminClient, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view
   for (let looks = 1; hasHidden({ topics, logDirs }, id); looks++) {
     if (looks === MAX_POLLS)
@@ -40,8 +51,8 @@ export async function rejectHidden({ admin }: Client, view: ClusterView, id: num
         },
       )
     // Topics that are being created or deleted are not yet known to every broker.
-    await sleep(METADATA_DELAY_MS)
-    ;({ topics, logDirs } = await viewCluster(admin))
+    await pause(client, METADATA_DELAY_MS)
+    ;({ topics, logDirs } = await viewCluster(client.admin))
   }
 }
 
@@ -67,7 +78,9 @@ function refusal({ brokers }: ClusterView, id: number, stuck: readonly StuckRepl
   if (stopped !== undefined)
     return refused(
       `broker ${stopped.id}, which also has replicas of ${topicsOf(stuck)}, is not running`,
-      `Start broker ${stopped.id} first.`,
+      running.has(id)
+        ? `Start broker ${stopped.id} first. If it is lost: millrace cluster drain ${stopped.id} --remove`
+        : `Start broker ${stopped.id} first, or add a broker, so that both can be replaced.`,
     )
   return refused(
     `too few brokers remain for the replication factor of ${topicsOf(stuck)}`,
@@ -80,36 +93,4 @@ function topicsOf(stuck: readonly StuckReplica[]): string {
   return [...factors]
     .map(([topic, factor]) => `${topic} (${factor === 1 ? '1 replica' : `${factor} replicas`})`)
     .join(', ')
-}
-
-export interface Emptying {
-  readonly id: number
-  readonly mover: Mover
-  readonly stop: AbortSignal
-}
-
-/** Moves partitions until a broker has none, also those that were created since `first` was planned. */
-export async function emptyBroker({ admin }: Client, first: Plan, { id, mover, stop }: Emptying): Promise<void> {
-  for (let plan = first; plan.moves.length > 0 && !stop.aborted;) {
-    await mover.run(plan.moves)
-    if (stop.aborted) return
-    await sleep(METADATA_DELAY_MS)
-    plan = drainOf(await viewCluster(admin), id)
-  }
-}
-
-/** Cordons a broker, so that it gets no new partitions. Kafka has the setting since 4.3; without it new partitions are moved away afterwards. */
-export async function cordon({ admin }: Client, id: number): Promise<void> {
-  const changes = { [CORDON]: '*' }
-  await admin.configs.alter([{ type: 'broker', name: String(id), changes }], LONG_TIMEOUT).catch((error: unknown) => {
-    const cause = (error as { readonly cause?: unknown }).cause
-    if (!(cause instanceof KafkaError && UNKNOWN_SETTING.has(cause.code))) throw error
-  })
-}
-
-const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
-
-/** Lets a broker get new partitions again. */
-export async function uncordon({ admin }: Client, id: number): Promise<void> {
-  await admin.configs.alter([{ type: 'broker', name: String(id), changes: { [CORDON]: null } }], LONG_TIMEOUT)
 }

@@ -1,6 +1,8 @@
-export { type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
+export { type AdminClient, type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
-export { cordon, drainOf, emptyBroker, rejectHidden, rejectStuck, uncordon } from './drain.ts'
+export { cordon, cordonStates, uncordon } from './cordon.ts'
+export { drainOf, rejectHidden, rejectStuck } from './drain.ts'
+export { checkEmpty, emptyBroker } from './empty-broker.ts'
 export {
   type BrokerLoad,
   byLoad,
@@ -10,7 +12,7 @@ export {
   type PlannedPartition,
 } from './layout.ts'
 export { Mover, type MoverParts, withMover } from './mover.ts'
-export { movesEnded } from './moving.ts'
+export { awaitMoves, type MissedMove, type MoveTarget } from './moving.ts'
 export { balanceSteps, drainSteps, type Plan, planBalance, type PlannedMove, type StuckReplica } from './plan.ts'
 export { MoveProgress } from './progress.ts'
 export { isSilent, quorumMembers, sparesOf, sparesText, stopAdvice, votesIn, votesOf, votesWithout } from './quorum.ts'

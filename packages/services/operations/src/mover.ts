@@ -1,18 +1,27 @@
-import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
-import { describeLogDirs, LONG_TIMEOUT, nameOf, succeededItems } from './cluster-view.ts'
+import { countOf, ErrorCode, listText, MillraceError } from '@millrace/base'
+import { KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
+import {
+  type AdminClient,
+  describeLogDirs,
+  describePartitions,
+  LONG_TIMEOUT,
+  nameOf,
+  runningBrokers,
+  succeededItems,
+} from './cluster-view.ts'
+import { cordonStates } from './cordon.ts'
 import { groupsOf } from './groups.ts'
-import { movesEnded } from './moving.ts'
+import { awaitMoves, type MissedMove } from './moving.ts'
 import type { PlannedMove } from './plan.ts'
 import type { MoveProgress } from './progress.ts'
-import { type Copying, MoveThrottle } from './throttle.ts'
+import { type Copying, MoveThrottle, removeLeftThrottle } from './throttle.ts'
 import { unchangedIn } from './unchanged.ts'
 
 /** What a `Mover` works with. */
 export interface MoverParts {
-  readonly client: Client
+  readonly client: AdminClient
   readonly throttle: MoveThrottle
-  readonly progress: MoveProgress
+  readonly progress: Pick<MoveProgress, 'expect' | 'moved' | 'isDue' | 'show'>
   /** Aborted when no further moves shall begin. */
   readonly stop: AbortSignal
   /** Prints what an operator has to know. */
@@ -25,8 +34,13 @@ export async function withMover(
   work: (mover: Mover) => Promise<void>,
 ): Promise<void> {
   const throttle = new MoveThrottle(parts.client.admin, bytesPerSecond)
+  await removeLeftThrottle(parts.client.admin)
+  const limited = await throttle.otherLimits()
+  if (limited.length > 0)
+    parts.warn(
+      `A replication throttle is set on ${limited.length === 1 ? 'broker' : 'brokers'} ${listText(limited)} and may slow down the moves. Use --throttle to override its rate.`,
+    )
   try {
-    await throttle.start()
     await work(new Mover({ ...parts, throttle }))
   } finally {
     await throttle.remove()
@@ -36,50 +50,97 @@ export async function withMover(
 /** Moves partitions in small groups, one after the other. */
 export class Mover {
   private readonly parts: MoverParts
-  private readonly warned = new Set<number>()
+  private readonly warned = new Set<string>()
 
   constructor(parts: MoverParts) {
     this.parts = parts
   }
 
-  /** Makes the planned moves. Returns after the current group when it is stopped. */
-  async run(moves: readonly PlannedMove[]): Promise<void> {
-    const { progress, stop, warn } = this.parts
+  /** Makes the planned moves, and returns those that were skipped or have not arrived. Returns after the current group when it is stopped. */
+  async run(moves: readonly PlannedMove[], beforeGroup?: () => Promise<void>): Promise<readonly PlannedMove[]> {
+    const { client, progress, stop, throttle } = this.parts
     progress.expect(moves.length, copiedBytesOf(moves))
-    let changed = 0
+    const missed: PlannedMove[] = []
     for (const planned of groupsOf(moves)) {
       if (stop.aborted) break
-      const group = await unchangedIn(this.parts.client, planned)
-      changed += planned.length - group.length
-      progress.expect(group.length - planned.length, copiedBytesOf(group) - copiedBytesOf(planned))
-      if (group.length > 0) await this.make(group)
+      await beforeGroup?.()
+      const allowed = await this.withOpenTargets(planned)
+      const unchanged = await unchangedIn(client, allowed)
+      await throttle.cover(copies(unchanged))
+      await this.begin(unchanged)
+      const arrived = await this.finish(unchanged)
+      this.count(planned, arrived)
+      missed.push(...planned.filter((move) => !arrived.includes(move)))
+      const changed = allowed.length - arrived.length
+      if (changed > 0)
+        this.warn(
+          `${changed} ${changed === 1 ? 'partition was' : 'partitions were'} not moved as planned, because another client changed ${changed === 1 ? 'it' : 'them'} meanwhile.`,
+        )
     }
-    if (changed > 0)
-      warn(
-        `${changed} ${changed === 1 ? 'partition was' : 'partitions were'} not moved as planned, because another client changed ${changed === 1 ? 'it' : 'them'} meanwhile.`,
+    return missed
+  }
+
+  /** Carries out a balance plan and elects the preferred leaders. Throws if a partition that still exists has not arrived. */
+  async balance(moves: readonly PlannedMove[]): Promise<void> {
+    const missed = await this.run(moves)
+    if (this.parts.stop.aborted) return
+    await this.elect()
+    const existing = await describePartitions(this.parts.client.admin, missed)
+    const { length } = missed.filter((move) => existing.has(nameOf(move)))
+    if (length > 0)
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The plan is incomplete: ${countOf(length, 'partition')} did not move.`,
+        {
+          fix: 'Balance the cluster again, which makes a new plan.',
+        },
       )
   }
 
   /** Waits for moves that have begun already. */
   async end(begun: readonly PlannedMove[]): Promise<void> {
     this.parts.progress.expect(begun.length, copiedBytesOf(begun))
-    if (!this.parts.stop.aborted) await this.make(begun)
+    if (!this.parts.stop.aborted) this.count(begun, await this.finish(begun))
   }
 
-  private async make(group: readonly PlannedMove[]): Promise<void> {
-    const { progress, throttle } = this.parts
-    const copying = group.map(({ topic, partition, replicas, to }) => {
-      return { topic, partition, sources: replicas, added: to.filter((id) => !replicas.includes(id)) }
-    })
-    await throttle.cover(copying.filter(({ added }) => added.length > 0))
-    await this.begin(group)
-    await this.ended(copying)
-    await this.elect(group)
-    progress.moved(group.length, copiedBytesOf(group))
+  /** Tells the operator something, once. */
+  warn(text: string): void {
+    if (!this.warned.has(text)) this.parts.warn(text)
+    this.warned.add(text)
+  }
+
+  /** A target may have stopped or been cordoned since the plan was made, and not every controller refuses such a move. */
+  private async withOpenTargets(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
+    const targets = [...new Set(moves.flatMap(addedBy))]
+    const cordoned = await cordonStates(this.parts.client, targets)
+    const closed = targets.filter((id) => cordoned.get(id) !== false)
+    for (const id of closed)
+      this.warn(
+        `The moves to broker ${id} are skipped, because it ${cordoned.has(id) ? 'is cordoned' : 'does not respond'} now.`,
+      )
+    return moves.filter((move) => !addedBy(move).some((id) => closed.includes(id)))
+  }
+
+  /** Waits for moves in progress, and returns those that have arrived. */
+  private async finish(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
+    const { throttle } = this.parts
+    // Until the moves had begun, another command could take their throttle for a leftover.
+    await throttle.cover(copies(moves))
+    const missed = new Set((await this.ended(moves)).map(nameOf))
+    await throttle.uncover()
+    const arrived = moves.filter((move) => !missed.has(nameOf(move)))
+    if (arrived.length > 0) await this.elect(arrived)
+    return arrived
+  }
+
+  private count(expected: readonly PlannedMove[], arrived: readonly PlannedMove[]): void {
+    const { progress } = this.parts
+    progress.expect(arrived.length - expected.length, copiedBytesOf(arrived) - copiedBytesOf(expected))
+    progress.moved(arrived.length, copiedBytesOf(arrived))
   }
 
   /** Makes preferred replicas the leaders, where they are in sync. The controller does the others later. */
-  async elect(partitions?: readonly TopicPartition[]): Promise<void> {
+  private async elect(partitions?: readonly TopicPartition[]): Promise<void> {
     const { admin } = this.parts.client
     await admin
       .electLeaders(
@@ -90,7 +151,8 @@ export class Mover {
       .catch(succeededItems)
   }
 
-  private async begin(group: readonly PlannedMove[]): Promise<void> {
+  /** Requests the moves. One that the controller refuses is reported, and does not hold up the others. */
+  async begin(group: readonly PlannedMove[]): Promise<void> {
     const { admin } = this.parts.client
     const begun = [...Map.groupBy(group, ({ topic }) => topic)].map(([topic, moves]) =>
       admin
@@ -100,21 +162,23 @@ export class Mover {
           LONG_TIMEOUT,
         )
         .catch((error: unknown) => {
-          // The topic was deleted after it was planned.
-          if (!(error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw error
+          if (!(error instanceof KafkaError)) throw error
+          if (error.code === ErrorCode.INVALID_REPLICA_ASSIGNMENT) this.warn(`A move was refused: ${error.message}`)
+          // The topic may have been deleted after it was planned.
+          else if (error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw error
         }),
     )
     await Promise.all(begun)
   }
 
-  private ended(copying: readonly Copying[]): Promise<void> {
+  private ended(moves: readonly PlannedMove[]): Promise<readonly MissedMove[]> {
     const { client, progress } = this.parts
-    return movesEnded(client, copying, async (moving) => {
+    const copying = copies(moves)
+    return awaitMoves(client, moves, async (moving) => {
       if (!progress.isDue) return
-      const { brokers } = await client.admin.describeCluster(LONG_TIMEOUT)
-      const running = brokers.map(({ id }) => id)
+      const running = await runningBrokers(client.admin)
       const bytes = await this.copiedBytes(copying, running)
-      progress.show({ partitions: copying.length - moving.length, bytes })
+      progress.show({ partitions: moves.length - moving.length, bytes })
       this.warnOfStopped(moving, running)
     })
   }
@@ -132,12 +196,21 @@ export class Mover {
   /** A move waits for a broker that has stopped, however long that takes. */
   private warnOfStopped(moving: readonly Reassignment[], running: readonly number[]): void {
     const targets = moving.flatMap(({ replicas, removing }) => replicas.filter((id) => !removing.includes(id)))
-    for (const id of targets) {
-      if (running.includes(id) || this.warned.has(id)) continue
-      this.warned.add(id)
-      this.parts.warn(`Reassignments wait for broker ${id}, which is not running. Start it, or use --cancel.`)
-    }
+    for (const id of targets)
+      if (!running.includes(id))
+        this.warn(`Reassignments wait for broker ${id}, which is not running. Start it, or use --cancel.`)
   }
+}
+
+function addedBy({ replicas, to }: PlannedMove): readonly number[] {
+  return to.filter((id) => !replicas.includes(id))
+}
+
+/** Those of the moves that copy records. */
+function copies(moves: readonly PlannedMove[]): readonly Copying[] {
+  return moves
+    .map((move) => ({ topic: move.topic, partition: move.partition, sources: move.replicas, added: addedBy(move) }))
+    .filter(({ added }) => added.length > 0)
 }
 
 function copiedBytesOf(moves: readonly PlannedMove[]): number {

@@ -1,21 +1,63 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Client, Reassignment, TopicPartition } from '@millrace/client'
-import { LONG_TIMEOUT, nameOf } from './cluster-view.ts'
+import type { Reassignment, TopicPartition } from '@millrace/client'
+import { type AdminClient, describePartitions, LONG_TIMEOUT, nameOf, pause, plannedMove } from './cluster-view.ts'
 
 const FIRST_POLL_MS = 50
 const SLOWEST_POLL_MS = 500
+/** The pauses in which a broker's metadata may catch up with a move that the controller has completed. */
+const ARRIVAL_PAUSES_MS = [50, 150, 300, 500, 1_000, 1_000, 2_000]
 
-/** Resolves when the moves of these partitions have completed. After each poll it calls `watch` with those that have not. */
-export async function movesEnded(
-  { admin }: Client,
-  partitions: readonly TopicPartition[],
+/** Where the replicas of a partition should be. */
+export interface MoveTarget extends TopicPartition {
+  readonly to: readonly number[]
+}
+
+/** A move that has ended without reaching its target. */
+export interface MissedMove extends MoveTarget {
+  /** Where the replicas are; null if the topic was deleted. */
+  readonly actual: readonly number[] | null
+}
+
+/**
+ * Waits until these moves are no longer in progress, and returns those that have not arrived: a move also ends when another client cancels
+ * or replaces it. After each poll it calls `watch` with those in progress.
+ */
+export async function awaitMoves(
+  client: AdminClient,
+  moves: readonly MoveTarget[],
   watch: (moving: readonly Reassignment[]) => Promise<void> | void = () => undefined,
-): Promise<void> {
-  const mine = new Set(partitions.map(nameOf))
+): Promise<readonly MissedMove[]> {
+  const targets = new Map(moves.map((move) => [nameOf(move), move.to]))
+  const isAwaited = (one: Reassignment): boolean => isSameSet(plannedMove(one, null).to, targets.get(nameOf(one)) ?? [])
   for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, SLOWEST_POLL_MS)) {
-    const moving = (await admin.reassignments(undefined, LONG_TIMEOUT)).filter((one) => mine.has(nameOf(one)))
-    if (moving.length === 0) return
+    const all = await client.admin.reassignments(undefined, LONG_TIMEOUT)
+    const moving = all.filter(isAwaited)
+    if (moving.length === 0) return missedMoves(client, moves)
     await watch(moving)
-    await sleep(pauseMs)
+    await pause(client, pauseMs)
   }
+}
+
+async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): Promise<readonly MissedMove[]> {
+  let partitions = await describePartitions(client.admin, moves)
+  // Metadata also lists the replicas that are being added, so only the ISR shows at once that they have the records.
+  const isUnconfirmed = (move: MoveTarget): boolean => {
+    const found = partitions.get(nameOf(move))
+    return found === undefined || !isSameSet(found.replicas, move.to) || !isSameSet(found.isr, move.to)
+  }
+  let unconfirmed = moves.filter(isUnconfirmed)
+  for (const pauseMs of ARRIVAL_PAUSES_MS) {
+    if (unconfirmed.length === 0) return []
+    await pause(client, pauseMs)
+    partitions = await describePartitions(client.admin, unconfirmed)
+    unconfirmed = unconfirmed.filter(isUnconfirmed)
+  }
+  const moving = await client.admin.reassignments(undefined, LONG_TIMEOUT)
+  const origins = new Map(moving.map((one) => [nameOf(one), plannedMove(one, null).replicas]))
+  return unconfirmed
+    .map((move) => ({ ...move, actual: origins.get(nameOf(move)) ?? partitions.get(nameOf(move))?.replicas ?? null }))
+    .filter(({ actual, to }) => !isSameSet(actual ?? [], to))
+}
+
+function isSameSet(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((id) => b.includes(id))
 }

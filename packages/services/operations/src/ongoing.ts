@@ -1,37 +1,56 @@
 import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
-import { type OngoingMove, type ClusterView, LONG_TIMEOUT, plannedMove, viewCluster } from './cluster-view.ts'
+import { KafkaError } from '@millrace/client'
+import {
+  type AdminClient,
+  type OngoingMove,
+  type ClusterView,
+  LONG_TIMEOUT,
+  plannedMove,
+  viewCluster,
+} from './cluster-view.ts'
 import type { Mover } from './mover.ts'
 import type { PlannedMove } from './plan.ts'
 import { removeLeftThrottle } from './throttle.ts'
 
 export interface FinishOptions {
-  /** Only the moves that empty this broker. */
-  readonly leaving?: number | undefined
+  /** Only the moves of partitions with an old or new replica on this broker. */
+  readonly broker?: number | undefined
   /** Called before there is something to wait for. */
-  readonly waiting: (moves: readonly OngoingMove[]) => void
+  readonly waiting?: (moves: readonly OngoingMove[]) => void
 }
 
 /** Completes the reassignments in progress, so that new ones can be planned, and returns the cluster as it is then. */
 export async function finishOngoing(
-  { admin }: Client,
+  { admin }: AdminClient,
   mover: Mover,
-  { leaving, waiting }: FinishOptions,
+  { broker, waiting }: FinishOptions,
 ): Promise<ClusterView> {
   const view = await viewCluster(admin)
-  const begun = view.moving.filter(({ canEnd, to }) => canEnd && (leaving === undefined || !to.includes(leaving)))
+  const begun = view.moving.filter(
+    ({ canEnd, replicas, to }) => canEnd && (broker === undefined || [...replicas, ...to].includes(broker)),
+  )
   if (begun.length === 0) return view
-  waiting(begun)
+  waiting?.(begun)
+  await mover.begin(heldAfterElection(view, begun))
   await mover.end(begun)
   return viewCluster(admin)
 }
 
+/** After an unclean election a move may wait for its stopped old replicas although its target is in sync. Requesting it again ends it. */
+function heldAfterElection({ topics }: ClusterView, moves: readonly OngoingMove[]): readonly OngoingMove[] {
+  const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]))
+  return moves.filter(({ topic, partition, to }) => {
+    const found = byName.get(topic)?.[partition]
+    return found !== undefined && found.replicas.length > to.length && found.isr.join() === to.join()
+  })
+}
+
 /**
- * Cancels those of the moves in progress that are `meant`, so that their partitions stay where they were, and removes the throttle. Calls `cancelled` after
+ * Cancels those of the moves in progress that are `meant`, so that their partitions stay where they were, and removes the throttle that commands have set for them. Calls `cancelled` after
  * each, and returns how many there were.
  */
 export async function cancelMoves(
-  { admin }: Client,
+  { admin }: AdminClient,
   meant: (move: PlannedMove) => boolean,
   cancelled: (move: PlannedMove) => void = () => undefined,
 ): Promise<number> {

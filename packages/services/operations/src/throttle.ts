@@ -1,14 +1,14 @@
 import { ErrorCode } from '@millrace/base'
-import { BatchError, type Client, type ConfigChanges, type ConfigEntry, KafkaError } from '@millrace/client'
-import { LONG_TIMEOUT } from './cluster-view.ts'
+import { type Admin, BatchError, type ConfigChange, type ConfigEntry, KafkaError } from '@millrace/client'
+import { LONG_TIMEOUT, nameOf } from './cluster-view.ts'
+import { type BrokerRates, updateRates } from './throttle-rates.ts'
 
-type Admin = Client['admin']
-
-const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const
 const LEADERS = 'leader.replication.throttled.replicas'
 const FOLLOWERS = 'follower.replication.throttled.replicas'
 /** The number of topics per DescribeConfigs request. */
 const TOPICS_AT_ONCE = 200
+/** Commands write their entries with two leading zeros, as in `007:2`. Brokers read the same number, and an operator's `7:2` is kept apart. */
+const COMMAND_ENTRY = /^00\d+:\d+$/
 
 /** A partition that is being moved. */
 export interface Copying {
@@ -19,136 +19,136 @@ export interface Copying {
   readonly added: readonly number[]
 }
 
-type Settings = Readonly<Record<string, string | null>>
-
 /**
- * Limits how many bytes a second each broker sends and receives for the partitions that move, with the settings of Kafka's own tool. Other replicas are
- * not affected.
+ * Limits how many bytes a second each broker sends and receives for the partitions that move, with the settings of Kafka's own tool.
+ * Everything that it writes is marked in the cluster, so it removes only what commands have set, also after one was killed.
  */
 export class MoveThrottle {
   private readonly admin: Admin
   private readonly bytesPerSecond: number | null
-  /** The rates that the brokers had before. */
-  private before: ReadonlyMap<number, Settings> = new Map()
-  private topics: ReadonlySet<string> = new Set()
+  /** The brokers that have been given this command's rate. An operator or a later command may change it. */
+  private readonly limited = new Set<number>()
+  private readonly topics = new Set<string>()
 
   constructor(admin: Admin, bytesPerSecond: number | null) {
     this.admin = admin
     this.bytesPerSecond = bytesPerSecond
   }
 
-  /** Removes what a run that was killed has left, and sets the new rates. */
-  async start(): Promise<void> {
-    await removeLeftThrottle(this.admin)
-    if (this.bytesPerSecond === null) return
-    this.before = await brokerRates(this.admin)
-    const rate = String(this.bytesPerSecond)
-    await alter(
-      this.admin,
-      [...this.before.keys()].map(ofBroker(Object.fromEntries(RATES.map((name) => [name, rate])))),
-    )
+  /** The brokers with a rate that this command does not replace, and that may therefore slow down its moves. */
+  async otherLimits(): Promise<readonly number[]> {
+    return this.bytesPerSecond === null ? brokersWhere(this.admin, ({ isSet }) => isSet) : []
   }
 
-  /** Applies the rates to these partitions instead of the ones before. */
+  /** Throttles these partitions. A repeated call writes only what is missing. */
   async cover(moves: readonly Copying[]): Promise<void> {
-    if (this.bytesPerSecond === null) return
-    const byTopic = Map.groupBy(moves, ({ topic }) => topic)
-    const ended = [...this.topics].filter((topic) => !byTopic.has(topic))
-    this.topics = new Set(byTopic.keys())
-    const lists = [...byTopic].map(([name, ofTopic]) => ({
-      type: 'topic' as const,
-      name,
-      changes: {
-        [LEADERS]: ofTopic.flatMap(({ partition, sources }) => sources.map((id) => `${partition}:${id}`)).join(','),
-        [FOLLOWERS]: ofTopic.flatMap(({ partition, added }) => added.map((id) => `${partition}:${id}`)).join(','),
-      },
-    }))
-    await alter(this.admin, [...lists, ...ended.map(withoutLists)])
-  }
-
-  async remove(): Promise<void> {
-    if (this.bytesPerSecond === null) return
-    await alter(this.admin, [...this.topics].map(withoutLists))
-    this.topics = new Set()
-    const { brokers } = await this.admin.describeCluster(LONG_TIMEOUT)
-    await alter(
-      this.admin,
-      brokers.map(({ id }) => ofBroker(this.before.get(id) ?? NO_RATES)(id)),
-    )
-  }
-}
-
-/**
- * Removes the throttle of a run that was killed, or of `kafka-reassign-partitions`: the replicas that topics name, and the rates. Where a topic is
- * throttled as a whole (`*`), an operator did it, and the rates stay.
- */
-export async function removeLeftThrottle(admin: Admin): Promise<void> {
-  const rates = await brokerRates(admin)
-  const limited = [...rates].filter(([, own]) => Object.values(own).some((rate) => rate !== null))
-  if (limited.length === 0) return
-  const names = (await admin.listTopics(LONG_TIMEOUT)).map(({ name }) => name)
-  const left: string[] = []
-  let isWhole = false
-  for (let at = 0; at < names.length; at += TOPICS_AT_ONCE) {
-    const some = names.slice(at, at + TOPICS_AT_ONCE)
-    const settings = await admin.configs.describe(
-      some.map((name) => ({ type: 'topic', name })),
-      LONG_TIMEOUT,
-    )
-    for (const [index, entries] of settings.entries()) {
-      const lists = [LEADERS, FOLLOWERS].map((name) => ownValue(entries, name, 'topic') ?? '')
-      if (lists.includes('*')) isWhole = true
-      else if (lists.some((list) => list !== '')) left.push(some[index] as string)
-    }
-  }
-  await alter(admin, left.map(withoutLists))
-  if (!isWhole)
-    await alter(
+    const { admin, bytesPerSecond, limited } = this
+    if (bytesPerSecond === null || moves.length === 0) return
+    const brokers = new Set(moves.flatMap(({ sources, added }) => [...sources, ...added]))
+    await updateRates(
       admin,
-      limited.map(([id]) => ofBroker(NO_RATES)(id)),
+      (rates, id) => (rates.isSetByCommand && limited.has(id) ? null : rates.limit(bytesPerSecond)),
+      brokers,
     )
-}
+    for (const id of brokers) limited.add(id)
+    const byTopic = Map.groupBy(moves, ({ topic }) => topic)
+    for (const topic of byTopic.keys()) this.topics.add(topic)
+    await updateLists(admin, [...byTopic.keys()], ({ topic, name, entries }) => {
+      const missing = (byTopic.get(topic) ?? [])
+        .flatMap(({ partition, sources, added }) =>
+          (name === LEADERS ? sources : added).map((id) => `00${partition}:${id}`),
+        )
+        .filter((entry) => !entries.includes(entry))
+      if (missing.length === 0 || entries.includes('*')) return undefined
+      return entries.includes('none') ? missing.join() : { append: missing.join() }
+    })
+  }
 
-const NO_RATES: Settings = Object.fromEntries(RATES.map((name) => [name, null]))
+  /** Stops throttling the covered partitions whose moves have ended. */
+  async uncover(): Promise<void> {
+    if (this.topics.size > 0) await removeEndedEntries(this.admin, [...this.topics])
+    this.topics.clear()
+  }
 
-/** The rates that were set for each running broker. */
-async function brokerRates(admin: Admin): Promise<ReadonlyMap<number, Settings>> {
-  const { brokers } = await admin.describeCluster(LONG_TIMEOUT)
-  const settings = await admin.configs.describe(
-    brokers.map(({ id }) => ({ type: 'broker', name: String(id) })),
-    LONG_TIMEOUT,
-  )
-  return new Map(
-    brokers.map(({ id }, at) => [
-      id,
-      Object.fromEntries(RATES.map((name) => [name, ownValue(settings[at] ?? [], name, 'dynamic-broker')])),
-    ]),
-  )
-}
-
-function ownValue(entries: readonly ConfigEntry[], name: string, source: ConfigEntry['source']): string | null {
-  return entries.find((entry) => entry.name === name && entry.source === source)?.value ?? null
-}
-
-function withoutLists(topic: string): ConfigChanges {
-  return { type: 'topic', name: topic, changes: { [LEADERS]: null, [FOLLOWERS]: null } }
-}
-
-function ofBroker(changes: Settings): (id: number) => ConfigChanges {
-  return (id) => ({ type: 'broker', name: String(id), changes })
-}
-
-/** Topics and brokers that were removed meanwhile have no settings to change. */
-async function alter(admin: Admin, changes: readonly ConfigChanges[]): Promise<void> {
-  if (changes.length === 0) return
-  try {
-    await admin.configs.alter(changes)
-  } catch (error) {
-    const failures =
-      error instanceof BatchError ? error.outcomes.filter((outcome) => outcome instanceof Error) : [error]
-    const serious = failures.find((failure) => !(failure instanceof KafkaError && GONE.has(failure.code)))
-    if (serious !== undefined) throw serious
+  /** Call it when the command ends. */
+  async remove(): Promise<void> {
+    await this.uncover()
+    await removeLeftThrottle(this.admin)
   }
 }
 
-const GONE: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.BROKER_ID_NOT_REGISTERED])
+/** Removes what commands have set for moves that have ended. The rates are restored with the last one, which may be another command's. */
+export async function removeLeftThrottle(admin: Admin): Promise<void> {
+  if ((await brokersWhere(admin, ({ isSetByCommand }) => isSetByCommand)).length === 0) return
+  const topics = (await admin.listTopics(LONG_TIMEOUT)).map(({ name }) => name)
+  const { isInUse } = await removeEndedEntries(admin, topics)
+  if (!isInUse) await updateRates(admin, (rates) => rates.restore())
+}
+
+async function brokersWhere(admin: Admin, matches: (rates: BrokerRates) => boolean): Promise<readonly number[]> {
+  const brokers: number[] = []
+  await updateRates(admin, (rates, id) => {
+    if (matches(rates)) brokers.push(id)
+    return null
+  })
+  return brokers.toSorted((a, b) => a - b)
+}
+
+async function removeEndedEntries(admin: Admin, topics: readonly string[]): Promise<{ readonly isInUse: boolean }> {
+  const moving = new Set((await admin.reassignments(undefined, LONG_TIMEOUT)).map(nameOf))
+  let isInUse = false
+  const remove = ({ topic, entries }: ReplicaList): ConfigChange | undefined => {
+    const marked = entries.filter((entry) => COMMAND_ENTRY.test(entry))
+    const ended = marked.filter((entry) => !moving.has(nameOf({ topic, partition: Number.parseInt(entry, 10) })))
+    if (ended.length < marked.length) isInUse = true
+    if (ended.length === 0) return undefined
+    return ended.length === entries.length ? null : { subtract: ended.join() }
+  }
+  await updateLists(admin, topics, remove)
+  return { isInUse }
+}
+
+/** One of the two lists of throttled replicas of a topic. */
+interface ReplicaList {
+  readonly topic: string
+  readonly name: string
+  readonly entries: readonly string[]
+}
+
+/** Applies what `change` returns for each list. A list that the user may not read counts as empty, so only a change to it is refused. */
+async function updateLists(
+  admin: Admin,
+  topics: readonly string[],
+  change: (list: ReplicaList) => ConfigChange | undefined,
+): Promise<void> {
+  for (let at = 0; at < topics.length; at += TOPICS_AT_ONCE) {
+    const resources = topics.slice(at, at + TOPICS_AT_ONCE).map((name) => ({ type: 'topic', name }) as const)
+    const described = await admin.configs
+      .describe(resources, { ...LONG_TIMEOUT, documentation: false })
+      .catch(
+        ignoring<readonly ConfigEntry[]>(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+      )
+    const changed = resources.flatMap((resource, index) => {
+      const changes = [LEADERS, FOLLOWERS].flatMap((name) => {
+        const value = described[index]?.find((entry) => entry.name === name)?.value ?? ''
+        const next = change({ topic: resource.name, name, entries: value.match(/[^\s,]+/g) ?? [] })
+        return next === undefined ? [] : [[name, next] as const]
+      })
+      return changes.length === 0 ? [] : [{ ...resource, changes: Object.fromEntries(changes) }]
+    })
+    if (changed.length > 0)
+      await admin.configs.alter(changed, LONG_TIMEOUT).catch(ignoring(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+  }
+}
+
+/** Turns a `BatchError` into its results, with null for the items that failed with one of these codes. Throws any other error. */
+function ignoring<T>(...codes: readonly number[]): (error: unknown) => readonly (T | null)[] {
+  return (error) => {
+    if (!(error instanceof BatchError)) throw error
+    return error.outcomes.map((outcome: unknown) => {
+      if (outcome instanceof KafkaError && codes.includes(outcome.code)) return null
+      if (outcome instanceof Error) throw outcome
+      return outcome as T
+    })
+  }
+}

@@ -1,37 +1,37 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Client, TopicMetadata } from '@millrace/client'
-import { LONG_TIMEOUT, METADATA_DELAY_MS, nameOf, plannedMove, succeededItems } from './cluster-view.ts'
+import {
+  type AdminClient,
+  describePartitions,
+  LONG_TIMEOUT,
+  METADATA_DELAY_MS,
+  nameOf,
+  pause,
+  plannedMove,
+  runningBrokers,
+} from './cluster-view.ts'
 import type { PlannedMove } from './plan.ts'
 
 /**
  * The moves whose partitions still have the replicas for which they were planned. A plan may be carried out for hours, and must not undo what others have done since: a
  * replica that was added would be removed again.
  */
-export async function unchangedIn({ admin }: Client, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
-  const names = [...new Set(moves.map(({ topic }) => topic))]
-  const look = async (stalled: readonly PlannedMove[]): Promise<readonly PlannedMove[]> => {
-    // Some may have been deleted.
-    const topics = await admin.describeTopics(names, LONG_TIMEOUT).catch(succeededItems<TopicMetadata>)
-    const present = new Map(
-      topics.flatMap(({ name: topic, partitions }) =>
-        partitions.map(({ partition, replicas }) => [nameOf({ topic, partition }), replicas.join()]),
-      ),
-    )
-    for (const move of stalled) present.set(nameOf(move), move.replicas.join())
-    return moves.filter((move) => present.get(nameOf(move)) === move.replicas.join())
-  }
-  const found = await look([])
+export async function unchangedIn(client: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
+  const found = await unchangedNow(client, moves)
   if (found.length === moves.length) return found
-  await sleep(METADATA_DELAY_MS)
-  return look(await stalledMoves(admin))
+  await pause(client, METADATA_DELAY_MS)
+  return unchangedNow(client, moves)
 }
 
-/** The reassignments that wait for a stopped broker. A plan starts from their old replicas, and replaces them. */
-async function stalledMoves(admin: Client['admin']): Promise<readonly PlannedMove[]> {
-  const [{ brokers }, moving] = await Promise.all([
-    admin.describeCluster(LONG_TIMEOUT),
+/** A plan replaces a reassignment only if that waits for a stopped broker. It then starts from the old replicas. */
+async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
+  const [partitions, reassignments, running] = await Promise.all([
+    describePartitions(admin, moves),
     admin.reassignments(undefined, LONG_TIMEOUT),
+    runningBrokers(admin),
   ])
-  const running = new Set(brokers.map(({ id }) => id))
-  return moving.map((one) => plannedMove(one, null)).filter(({ to }) => !to.every((id) => running.has(id)))
+  const moving = new Map(reassignments.map((one) => [nameOf(one), plannedMove(one, null)]))
+  return moves.filter((move) => {
+    const other = moving.get(nameOf(move))
+    if (other?.to.every((id) => running.includes(id)) === true) return false
+    return (other ?? partitions.get(nameOf(move)))?.replicas.join() === move.replicas.join()
+  })
 }

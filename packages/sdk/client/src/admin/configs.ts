@@ -1,6 +1,7 @@
 import { DescribeConfigsApi, IncrementalAlterConfigsApi, ListConfigResourcesApi } from '@millrace/protocol'
-import { argument } from '@millrace/base'
+import { argument, ErrorCode } from '@millrace/base'
 import { checkResponse, checkTopicResponse } from '../cluster/check-response.ts'
+import { ConnectionError } from '../errors.ts'
 import { check } from '../options.ts'
 import { argumentsOf, changeOptions, either, limits as limitFields, OPTIONS, options as limits } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
@@ -177,12 +178,21 @@ export function alterConfigs(
         })),
         validateOnly,
       }
-      const { responses } = await (broker === null
+      const isDown = broker !== null && !(await isRunning(call, broker))
+      const { responses } = await (broker === null || isDown
         ? call.toController(IncrementalAlterConfigsApi, request)
         : call.toBroker(broker, IncrementalAlterConfigsApi, request))
+      // Millrace stores the settings of a broker that is down. Apache Kafka accepts them only from that broker, so the call waits for it.
+      if (isDown && responses.some(({ errorCode }) => errorCode === ErrorCode.INVALID_REQUEST))
+        throw new ConnectionError(`broker ${broker} is not running`)
       return asked.map((one) => changed(responses.find(isAbout(one)), textOf(one), checkTopicResponse))
     }),
   )
+}
+
+async function isRunning({ cluster }: AdminCall, broker: number): Promise<boolean> {
+  if (!cluster.brokerIds.includes(broker)) await cluster.refreshBrokers()
+  return cluster.brokerIds.includes(broker)
 }
 
 function operation(change: ConfigChange): { readonly configOperation: number; readonly value: string | null } {

@@ -35,7 +35,8 @@ const open: Change = {
   path: '/brokers/:broker/open',
   make: async (request) => {
     const broker = brokerIn(request)
-    await uncordon(request.visitor.client, broker)
+    if (!(await uncordon(request.visitor.client, broker)))
+      throw new Refusal(409, `Broker ${broker} could not be uncordoned.`, 'Try again when it is running.')
     forgetPlans(request.visitor)
     const message = `Broker ${broker} is uncordoned. To move existing partitions to it, balance the cluster.`
     return { message, to: addressOf(['brokers', String(broker)]) }

@@ -1,15 +1,6 @@
-import {
-  cordon,
-  drainOf,
-  emptyBroker,
-  MoveProgress,
-  type Plan,
-  rejectHidden,
-  viewCluster,
-  withMover,
-} from '@millrace/operations'
+import { emptyBroker, MoveProgress, withMover } from '@millrace/operations'
 import type { Client } from '@millrace/client'
-import type { MadePlan, Purpose } from './plans.ts'
+import { afterwardsText, type MadePlan, type Purpose } from './plans.ts'
 
 const LOOK_MS = 2_000
 
@@ -26,7 +17,7 @@ export class MoveJob extends MoveProgress {
   readonly purpose: Purpose
   readonly by: string | null
   /** Whether a drained broker can be stopped. */
-  readonly afterwards: string
+  afterwards: string
   readonly startedMs = Date.now()
   /** Null while it runs. */
   endedMs: number | null = null
@@ -60,21 +51,10 @@ export class MoveJob extends MoveProgress {
     const stop = this.stopping.signal
     const warn = (text: string): void => void this.warnings.push(text)
     await withMover({ client, bytesPerSecond, progress: this, stop, warn }, async (mover) => {
-      if (purpose.kind === 'drain') {
-        await cordon(client, purpose.broker)
-        const first = plan.moves.length > 0 ? plan : await presentDrain(client, purpose.broker)
-        await emptyBroker(client, first, { id: purpose.broker, mover, stop })
-      } else {
-        await mover.run(plan.moves)
-        if (!stop.aborted) await mover.elect()
-      }
+      if (purpose.kind === 'balance') return mover.balance(plan.moves)
+      await emptyBroker(client, { id: purpose.broker, mover, stop, approved: plan })
+      // A controller may have failed since the plan was made.
+      this.afterwards = await afterwardsText(client.admin, purpose.broker)
     })
   }
-}
-
-/** A broker that was empty at planning time may have received partitions before it was cordoned. */
-async function presentDrain(client: Client, broker: number): Promise<Plan> {
-  const view = await viewCluster(client.admin)
-  await rejectHidden(client, view, broker)
-  return drainOf(view, broker)
 }

@@ -127,7 +127,8 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
   return { id: randomUUID(), purpose, madeMs: Date.now(), plan, view, afterwards }
 }
 
-async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
+/** Whether the quorum allows stopping a drained broker now. */
+export async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
   const { mayStop, warning } = stopAdvice(await votesOf(admin), id)
   return [mayStop && `Then broker ${id} can be stopped.`, warning].filter(Boolean).join(' ')
 }

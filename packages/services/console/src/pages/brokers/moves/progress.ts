@@ -91,7 +91,8 @@ function othersPart(
         ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
         : html`<p class="foot">
               ${countOf(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
-              ${moving.length === 1 ? 'it was' : 'they were'} before, and the throttle is removed.
+              ${moving.length === 1 ? 'it was' : 'they were'} before, and a throttle that Millrace has set for them is
+              removed.
             </p>
             <pre class="box gap">millrace cluster balance --cancel</pre>
             <form method="post" action="/brokers/moves/cancel" class="bar foot">
