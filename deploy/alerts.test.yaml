@@ -211,6 +211,20 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceBrokerIsolated", instance="n1"}', value: 1 }] }
+  - name: a clock is wrong
+    interval: 1m
+    input_series:
+      - { series: 'millrace_cluster_wrong_clocks{instance="n1"}', values: 1x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MillraceClocksDisagree", instance="n1"}', value: 1 }] }
+  - name: a clock has jumped
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_clock_uncertainty_seconds{instance="n1"}', values: 86400x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MillraceClockJumped", instance="n1"}', value: 1 }] }
   - name: logs fill up a disk
     interval: 1m
     input_series:

@@ -187,6 +187,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach a controller and redirects clients to other brokers"
           description: "Check the network between the nodes, and that the other nodes are running."
+      - alert: MillraceClocksDisagree
+        expr: millrace_cluster_wrong_clocks > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sees clocks in the cluster that differ by more than a minute"
+          description: "The log of the broker names the nodes. Synchronize their clocks with NTP. Retention may be late until then."
+      - alert: MillraceClockJumped
+        expr: millrace_broker_clock_uncertainty_seconds > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The time of {{ $labels.instance }} changed by more than an hour, and no other broker confirms it"
+          description: "This is expected after the whole cluster was down. If the date is wrong, correct it within an hour, before retention uses it."
       - alert: MillraceDiskFillsUp
         # Little space is left, or the trend of the last six hours fills the disk within four.
         expr: >-

@@ -3,9 +3,12 @@ import { type ClusterImage, leaderlessPartitions, originOf } from '@millrace/met
 import { firstProducerId } from '@millrace/settings'
 import type { PartitionMessage } from '@millrace/replication'
 import type { Hello } from '@millrace/rpc'
+import { ClockCheckpoints } from './clock/clock-checkpoints.ts'
+import { TrustedClock } from './clock/trusted-clock.ts'
 import type { DiskReport } from './controller-link/disk-report.ts'
 import type { CollectedChanges } from './controller-link/image-changes.ts'
 import { Membership, type MembershipParts } from './controller-link/membership.ts'
+import type { MembershipEvents } from './controller-link/membership-events.ts'
 import { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
 import { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
@@ -91,6 +94,7 @@ class BrokerNode implements Broker, BrokerInspection {
   readonly counters = brokerCounters()
   private readonly slots = new ReplicaSlots()
   private readonly ignoredSettings: IgnoredSettings
+  private readonly clock: TrustedClock
   private readonly membership: Membership
   private readonly disks: DiskParts
   private readonly streams: ReplicationStreams
@@ -108,12 +112,14 @@ class BrokerNode implements Broker, BrokerInspection {
     const schedule = (): void => turn.schedule()
     const partitionLogger = new PartitionLogger(host.log, schedule)
     const { counters, slots: replicas } = this
-    const { directories, world } = createDirectories({ world: host, config, counters, partitionLogger })
+    const clock = (this.clock = new TrustedClock(host, config.nodeId))
+    const trusted = Object.create(host, { clock: { value: clock } }) as World
+    const { directories, world } = createDirectories({ world: trusted, config, counters, partitionLogger })
     const common = { world, config, brokerId: config.nodeId, counters, partitionLogger, schedule }
     const membership = new Membership(common)
     const { image } = membership
     const ticks = new ReplicaTicks(config, world.clock.monotonicUs())
-    const shared = { ...common, membership, replicas, ticks }
+    const shared = { ...common, clock, membership, replicas, ticks }
     const disks = createDiskParts({ ...shared, directories })
     const tiering = (this.tiering = createTiering({ ...shared, ...disks }))
     const streams = new ReplicationStreams(shared)
@@ -192,7 +198,7 @@ class BrokerNode implements Broker, BrokerInspection {
       stamps: () => stamps.list,
       usedProducerIds,
     }
-    membership.connect(diskReport, {
+    const events: MembershipEvents = {
       imageChanged: (changes) => this.imageChanged(changes),
       epochLost: () => {
         replicaSet.epochLost()
@@ -200,7 +206,8 @@ class BrokerNode implements Broker, BrokerInspection {
       },
       registrationFailed: (error) => lifecycle.registrationFailed(error),
       mayShutDown: () => lifecycle.mayShutDown(),
-    })
+    }
+    membership.connect(diskReport, events, this.clock)
   }
 
   /** Applies a change of the metadata image to all parts. The replicas may take many turns, and clients that wait for an election wait for them. */
@@ -255,6 +262,7 @@ class BrokerNode implements Broker, BrokerInspection {
       fenced: membership.fenced,
       isolation: membership.failures.isolation,
       metadataIndex: membership.image.index,
+      clock: this.clock.status(),
       sleeps: membership.pauseDetector.pauses,
       partitions: { ...slots.phases(), leaders, underMinIsr, underReplicated },
       leaderlessPartitions: leaderlessPartitions(membership.image).length,
@@ -298,6 +306,7 @@ interface DiskParts {
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
   readonly usedProducerIds: UsedProducerIds
+  readonly clockCheckpoints: ClockCheckpoints
   readonly tasks: PeriodicTasks
   readonly fullDirectories: FullDirectories
 }
@@ -320,7 +329,8 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const { image } = membership
   const fullDirectories = new FullDirectories({ world, image, directories, replicas, expediteRetention, heartbeatSoon })
   const usedProducerIds = new UsedProducerIds(world, directories.list)
-  return { directories, stamps, usedProducerIds, tasks, fullDirectories }
+  const clockCheckpoints = new ClockCheckpoints(world, shared.clock, directories.list)
+  return { directories, stamps, clockCheckpoints, usedProducerIds, tasks, fullDirectories }
 }
 
 interface ShareParts {

@@ -1,4 +1,5 @@
 import type { Done, Timer, World } from '@millrace/base'
+import type { ClockCheckpoints } from './clock/clock-checkpoints.ts'
 import type { Membership } from './controller-link/membership.ts'
 import type { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
 import type { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
@@ -37,6 +38,7 @@ export interface LifecycleParts {
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
   readonly replicaSet: ReplicaSet
+  readonly clockCheckpoints: ClockCheckpoints
   readonly pending: PendingReplicas
   readonly responses: AppendResponses
   readonly streams: ReplicationStreams
@@ -89,7 +91,8 @@ export class Lifecycle {
         return this.started(error)
       }
       const readEpoch = (): void => readBrokerEpoch(world.disk, directories, (epoch) => this.opened(epoch))
-      stamps.read(() => usedProducerIds.read(readEpoch))
+      const readClock = (): void => this.parts.clockCheckpoints.read(stamps.list, readEpoch)
+      stamps.read(() => usedProducerIds.read(readClock))
     })
   }
 
@@ -119,6 +122,7 @@ export class Lifecycle {
     const { membership, stamps } = this.parts
     membership.pauseDetector.mayServe()
     this.checkStarted()
+    this.parts.clockCheckpoints.tick()
     // While the broker is fenced, elections may follow from its registration as an older copy.
     if (this.phase === 'running' && !membership.fenced) stamps.tick()
   }
@@ -212,7 +216,7 @@ export class Lifecycle {
     pending.notify()
     this.started(null)
     this.later(() => this.silent?.())
-    this.parts.usedProducerIds.end(() => this.closeDirectories())
+    this.parts.usedProducerIds.end(() => this.parts.clockCheckpoints.end(() => this.closeDirectories()))
   }
 
   private closeDirectories(): void {

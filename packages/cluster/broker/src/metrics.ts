@@ -1,4 +1,5 @@
 import type { CompactionCounts } from '@millrace/storage'
+import type { ClockStatus } from './clock/trusted-clock.ts'
 import type { Isolation } from './controller-link/broker-failures.ts'
 import type { ShareStatus } from './share/share-partitions.ts'
 import type { TieringStatus } from './tiering/status.ts'
@@ -90,6 +91,7 @@ export interface BrokerStatus {
   readonly metadataIndex: number
   /** How often the process was paused. */
   readonly sleeps: number
+  readonly clock: ClockStatus
   readonly partitions: {
     readonly creating: number
     readonly serving: number

@@ -1,8 +1,8 @@
 import { BUDGETS, inGroups, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
 import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
-import type { CompactionSettings } from '@millrace/storage'
-import { RetentionClock } from './retention-clock.ts'
+import type { CompactionSettings, TombstoneClock } from '@millrace/storage'
+import type { TrustedClock } from './clock/trusted-clock.ts'
 import type { Membership } from './controller-link/membership.ts'
 import { SteadyTime } from './coordinators/runtime/steady-time.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
@@ -27,6 +27,7 @@ const STALL_US = 20_000
 
 export interface PeriodicTasksParts {
   readonly world: World
+  readonly clock: TrustedClock
   readonly config: BrokerConfig
   readonly counters: BrokerCounters
   readonly directories: LogDirectories
@@ -44,20 +45,18 @@ export interface TickEvents {
 
 /** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. Measures stalls of the event loop. */
 export class PeriodicTasks {
-  readonly retentionClock: RetentionClock
   private readonly parts: PeriodicTasksParts
   private readonly timers = new Map<string, Timer>()
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
-  private readonly producerTime: SteadyTime
+  /** A producer's age must never jump, not even when a step of the clock is accepted. */
+  private producerTime: SteadyTime | null = null
   private lastTickUs = 0
   private ticks = 0
 
   constructor(parts: PeriodicTasksParts) {
     this.parts = parts
     this.longTransactions = new LongTransactions(parts.world)
-    this.retentionClock = new RetentionClock(parts.world.clock)
-    this.producerTime = new SteadyTime(parts.world.clock)
   }
 
   startTicks(events: TickEvents): void {
@@ -130,9 +129,9 @@ export class PeriodicTasks {
   }
 
   private *retentionSteps(): Steps {
-    const now = this.retentionClock.nowMs()
+    const { clock } = this.parts
     for (const replica of Array.from(this.parts.replicas.all()))
-      yield replica.applyRetention(now, this.retentionClock.correctTimestamp)
+      yield replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
   }
 
   /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */
@@ -147,6 +146,9 @@ export class PeriodicTasks {
 
   private *expirySteps(): Steps {
     const expirationMs = parseWhole(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
+    const { clock } = this.parts
+    if (clock.earliestMs() === 0) return
+    this.producerTime ??= new SteadyTime({ monotonicUs: () => clock.monotonicUs(), wallMs: () => clock.earliestMs() })
     const nowMs = this.producerTime.nowMs()
     let visited = 0
     for (const replica of Array.from(this.parts.replicas.all())) {
@@ -182,8 +184,14 @@ export class PeriodicTasks {
   }
 
   private compact(): void {
+    const { clock } = this.parts
     const settings = compactionSettings(this.properties)
-    if (settings !== null) this.parts.directories.compact({ ...settings, nowMs: () => this.retentionClock.nowMs() })
+    const tombstoneClock = (): TombstoneClock => ({
+      isCertain: clock.earliestMs() > 0 && clock.status().uncertaintyMs === 0,
+      correctTimestamp: clock.timestampCorrection(),
+    })
+    if (settings !== null)
+      this.parts.directories.compact({ ...settings, nowMs: () => clock.earliestMs(), tombstoneClock })
   }
 
   /** The current settings of this broker: some can be changed while it runs. */

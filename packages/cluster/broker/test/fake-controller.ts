@@ -1,4 +1,4 @@
-import { ErrorCode, type Peers, type PeerStream } from '@millrace/base'
+import { type Clock, ErrorCode, type Peers, type PeerStream } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import {
   type RequestOf,
@@ -9,6 +9,7 @@ import {
   type RequestKind,
 } from '@millrace/metadata'
 import { BrokerFrame, type ControllerAddress, ControllerFrame, Hello } from '@millrace/rpc'
+import { ClockReadings } from '../../controller/src/clock-readings.ts'
 import { UNCHANGED } from '../../metadata/test/unchanged.ts'
 
 export const CLUSTER = 'MkU3OEVBNTcwNTJENDM2Qg'
@@ -26,6 +27,8 @@ interface Session {
 export interface FakeControllerOptions {
   readonly name: string
   readonly network: { peers(name: string): Peers }
+  /** Without a clock it relays no clocks, like earlier releases. */
+  readonly clock?: Clock
   readonly properties?: ReadonlyMap<string, string>
 }
 
@@ -64,12 +67,14 @@ export class FakeController {
   onAlter: ((frame: FrameOf<'alterPartitions'>) => 'ignore' | null) | null = null
   private readonly entries: { index: number; payload: Uint8Array }[] = []
   private index = 0
+  private readonly clocks: ClockReadings | null
 
   /** The controllers that brokers learn. */
   controllers: readonly ControllerAddress[] = []
 
   constructor(options: FakeControllerOptions) {
     this.name = options.name
+    this.clocks = options.clock === undefined ? null : new ClockReadings(options.clock, 100)
     const properties = options.properties ?? new Map([['default.replication.factor', '1']])
     this.machine = createControllerMachine({ random: new SeededRandom(options.name), properties })
     this.decide({ kind: 'formCluster', clusterId: CLUSTER })
@@ -302,7 +307,9 @@ export class FakeController {
     const mayShutDown = answer.shuttingDown && !leads
     const { error, fenced } = answer
     const reply = { brokerEpoch, error, fenced, mayShutDown, committedIndex: this.index }
-    this.send(session, { kind: 'heartbeatReply', ...reply, controllers: this.controllers })
+    this.clocks?.record(brokerId, frame.clock)
+    const clocks = this.clocks?.report(this.image) ?? null
+    this.send(session, { kind: 'heartbeatReply', ...reply, clocks, controllers: this.controllers })
   }
 
   private alter(session: Session, frame: FrameOf<'alterPartitions'>): void {

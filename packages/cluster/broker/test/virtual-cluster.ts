@@ -11,6 +11,7 @@ import {
   type Life,
   type Network,
   SimBucket,
+  SimClock,
   type SimSchedule,
   VirtualMachine,
 } from '@millrace/sim-world'
@@ -59,7 +60,13 @@ export class VirtualCluster {
     this.settings = settings
     this.schedule = schedule
     this.properties = properties
-    this.controller = new FakeController({ name: 'c0', network: { peers: (name) => network.peers(name, life) } })
+    // The controller shares the machine of a single broker.
+    const clock = brokers > 1 ? { clock: new SimClock(schedule) } : {}
+    this.controller = new FakeController({
+      name: 'c0',
+      ...clock,
+      network: { peers: (name) => network.peers(name, life) },
+    })
     const ids = Array.from({ length: brokers }, (_, at) => at + 1)
     const options = { brokers: ids, voters: ids, minInsyncReplicas: 1, failures: false, beyondRepair: false }
     const faultBudget = createFaultBudget(options)

@@ -8,6 +8,7 @@ import { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { Balancing } from './balancing.ts'
 import { BrokerSessions } from './broker-sessions.ts'
+import { ClockReadings } from './clock-readings.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { Committed } from './committed.ts'
 import { LeaderBalance } from './leader-balance.ts'
@@ -83,6 +84,7 @@ export class ActiveController {
       clock: world.clock,
     })
     this.sessions = new BrokerSessions({
+      clocks: new ClockReadings(world.clock, parts.nodeId),
       world,
       quorum,
       committed,

@@ -5,6 +5,7 @@ import type { BrokerFrame, Hello, Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
+import type { ClockReadings } from './clock-readings.ts'
 import type { Committed } from './committed.ts'
 import { hasUnknownEntry } from './feed.ts'
 import type { Liveness } from './liveness.ts'
@@ -24,6 +25,7 @@ export interface BrokerSessionsParts {
   readonly admin: Admin
   readonly proposals: Proposals
   readonly liveness: Liveness
+  readonly clocks: ClockReadings
   readonly term: number
   readonly clusterId: string
 }
@@ -143,6 +145,7 @@ export class BrokerSessions implements SessionHandler {
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
     const { proposals } = this.parts
     const { brokerEpoch, stamps, missingAtLeaders } = frame
+    this.parts.clocks.record(session.brokerId, frame.clock)
     locateTier(this.parts, session)
     this.keepAlive(session)
     proposals.inTurn(() => {
@@ -317,9 +320,19 @@ export class BrokerSessions implements SessionHandler {
   ): void {
     const committedIndex = this.parts.committed.index
     const controllers = flatAddresses(this.parts.quorum.controllers)
+    const clocks = this.parts.clocks.report(this.parts.machine.image)
     // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.
     session.feed.pump()
-    session.send({ kind: 'heartbeatReply', brokerEpoch, error, fenced, mayShutDown, committedIndex, controllers })
+    session.send({
+      kind: 'heartbeatReply',
+      brokerEpoch,
+      error,
+      fenced,
+      mayShutDown,
+      committedIndex,
+      controllers,
+      clocks,
+    })
   }
 
   private remove(session: BrokerSession): void {

@@ -390,6 +390,7 @@ describe('the decisions of one turn', () => {
           wantShutdown: false,
           offlineDirectories: [],
           missingAtLeaders: [],
+          clock: null,
           offlinePaths: [],
           stamps: [],
           fullDirectories: [],

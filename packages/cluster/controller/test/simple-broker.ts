@@ -78,6 +78,7 @@ export abstract class SimpleBroker {
       wantFence: false,
       offlineDirectories: [],
       missingAtLeaders: [],
+      clock: null,
       offlinePaths: [],
       stamps: [],
       fullDirectories: [],

@@ -63,7 +63,7 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
   /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */
-  tick(nowMs: number, wallMs?: number): GroupDecision
+  tick(nowMs: number, wallMs?: number, earliestMs?: number): GroupDecision
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
   /** The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`. */

@@ -76,7 +76,7 @@ class Shard implements GroupShard {
   }
 
   loaded(nowMs: number, wallMs = nowMs): GroupDecision {
-    const out = this.decision(Math.max(nowMs, wallMs))
+    const out = this.decision(wallMs)
     this.isLoaded = true
     this.topicsVersion = this.topics.version
     for (const group of this.registry) {
@@ -90,7 +90,7 @@ class Shard implements GroupShard {
   }
 
   handle(request: GroupRequest, nowMs: number, wallMs = nowMs): GroupDecision {
-    const out = this.decision(Math.max(nowMs, wallMs))
+    const out = this.decision(wallMs)
     const turn = { nowMs, out }
     this.dispatch(request, turn)
     if (!('groupId' in request)) return out
@@ -103,8 +103,8 @@ class Shard implements GroupShard {
     return READ_ONLY.has(kind)
   }
 
-  tick(nowMs: number, wallMs = nowMs): GroupDecision {
-    const out = this.decision(Math.max(nowMs, wallMs))
+  tick(nowMs: number, wallMs = nowMs, earliestMs = wallMs): GroupDecision {
+    const out = this.decision(wallMs)
     if (this.topics.version !== this.topicsVersion) this.checkTopics(nowMs, out)
     if (this.isInGracePeriod(nowMs)) return out
     const due: string[] = []
@@ -114,7 +114,7 @@ class Shard implements GroupShard {
       this.settle(groupId, { nowMs, out })
       this.expiry.keepRead(groupId, out)
     }
-    this.expiry.tick({ nowMs, wallMs }, out, (groupId) => this.note(groupId))
+    this.expiry.tick({ nowMs, wallMs, earliestMs }, out, (groupId) => this.note(groupId))
     return out
   }
 

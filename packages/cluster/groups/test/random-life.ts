@@ -104,7 +104,7 @@ export class RandomLife {
   constructor() {
     for (const name of NAMES) this.topics.set(name, PARTITIONS)
     this.shard = this.newShard()
-    this.shard.loaded(this.nowMs, this.wallMs)
+    this.shard.loaded(this.nowMs, this.latestMs)
   }
 
   private get nowMs(): number {
@@ -113,6 +113,11 @@ export class RandomLife {
 
   private get wallMs(): number {
     return this.trueMs + this.wallErrorMs
+  }
+
+  /** Like a broker that doubts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  private get latestMs(): number {
+    return Math.max(this.nowMs, this.wallMs)
   }
 
   do({ kind, who, amount }: Step): void {
@@ -173,7 +178,7 @@ export class RandomLife {
     this.coordinators++
     this.shard = this.replayed(compacted(this.log))
     this.steadyErrorMs = this.wallErrorMs = errorMs
-    this.took(this.shard.loaded(this.nowMs, this.wallMs))
+    this.took(this.shard.loaded(this.nowMs, this.latestMs))
     this.wallErrorMs = 0
   }
 
@@ -193,7 +198,7 @@ export class RandomLife {
   }
 
   private ask<R>(request: (reply: Reply<R>) => GroupRequest, answered: (response: R) => void): void {
-    this.took(this.shard.handle(request(answered), this.nowMs, this.wallMs))
+    this.took(this.shard.handle(request(answered), this.nowMs, this.latestMs))
   }
 
   private pass(ms: number): void {
@@ -201,7 +206,7 @@ export class RandomLife {
     for (let turns = 0; this.shard.nextDueMs <= untilMs + this.steadyErrorMs; turns++) {
       assert(turns < 10_000, 'tick is always due')
       this.trueMs = Math.max(this.trueMs, this.shard.nextDueMs - this.steadyErrorMs)
-      this.took(this.shard.tick(this.nowMs, this.wallMs))
+      this.took(this.shard.tick(this.nowMs, this.latestMs, Math.min(this.nowMs, this.wallMs)))
     }
     this.trueMs = untilMs
   }

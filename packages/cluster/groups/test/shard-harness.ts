@@ -63,11 +63,16 @@ export class ShardHarness {
     this.config = { ...groupsConfig(), ...config }
     this.seed = seed
     this.shard = createGroupShard(this.config, this.topics, new SeededRandom(`${seed}`))
-    this.took(this.shard.loaded(this.nowMs, this.wallMs))
+    this.took(this.shard.loaded(this.nowMs, this.latestMs))
   }
 
   get wallMs(): number {
     return this.nowMs + this.wrongMs
+  }
+
+  /** Like a broker that doubts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  private get latestMs(): number {
+    return Math.max(this.nowMs, this.wallMs)
   }
 
   ask<R>(request: (reply: (response: R) => void) => GroupRequest): Asked<R> {
@@ -76,7 +81,7 @@ export class ShardHarness {
       this.shard.handle(
         request((response) => void answers.push(response)),
         this.nowMs,
-        this.wallMs,
+        this.latestMs,
       ),
     )
     return {
@@ -108,7 +113,7 @@ export class ShardHarness {
     for (let turns = 0; this.shard.nextDueMs <= untilMs; turns++) {
       assert(turns < 10_000, 'tick is always due')
       this.nowMs = Math.max(this.nowMs, this.shard.nextDueMs)
-      this.took(this.shard.tick(this.nowMs, this.wallMs))
+      this.took(this.shard.tick(this.nowMs, this.latestMs, Math.min(this.nowMs, this.wallMs)))
     }
     this.nowMs = untilMs
   }
@@ -116,7 +121,7 @@ export class ShardHarness {
   /** Loads a new shard from the log. */
   reload(log: readonly CoordinatorRecord[] = this.log): void {
     this.shard = replayed(this.config, this.topics, log, ++this.seed)
-    this.took(this.shard.loaded(this.nowMs, this.wallMs))
+    this.took(this.shard.loaded(this.nowMs, this.latestMs))
   }
 
   join(said: Said<JoinGroup> & { readonly topics?: readonly string[] } = {}): Asked<JoinGroupResponse> {

@@ -104,6 +104,23 @@ export const MissingRecords = proto('MissingRecords', {
 })
 export type MissingRecords = TypeOf<typeof MissingRecords>
 
+/** The clocks of a node, in milliseconds since 1970. */
+export const ClockReading = proto('ClockReading', {
+  nodeId: field(1, sint32),
+  wallMs: field(2, sint64),
+  /** The time that a broker has accepted as true. */
+  establishedMs: optional(3, sint64),
+})
+export type ClockReading = TypeOf<typeof ClockReading>
+
+/** The clocks of the brokers and the active controller. */
+export const ClusterClocks = proto('ClusterClocks', {
+  readings: repeated(1, ClockReading),
+  /** The controller still waits for readings, so a majority of these proves nothing. */
+  incomplete: field(2, bool),
+})
+export type ClusterClocks = TypeOf<typeof ClusterClocks>
+
 /** Sent at every heartbeat interval, and at once when something changes. */
 export const Heartbeat = proto('Heartbeat', {
   brokerEpoch: field(1, sint64),
@@ -119,6 +136,8 @@ export const Heartbeat = proto('Heartbeat', {
   stamps: repeated(8, DirectoryStamp),
   /** The log directories whose disk is full. */
   fullDirectories: repeated(9, string),
+  /** Null from older releases. */
+  clock: optional(15, ClockReading),
 })
 export type Heartbeat = TypeOf<typeof Heartbeat>
 
@@ -232,6 +251,8 @@ export const ControllerFrame = frame('ControllerFrame', {
       committedIndex: field(5, sint64),
       /** The current controllers. Empty if they are configured statically. */
       controllers: repeated(6, ControllerAddress),
+      /** Null from older releases. */
+      clocks: optional(15, ClusterClocks),
     }),
   ],
   alterReply: [5, proto('AlterReply', { items: repeated(1, AlterPartitionAnswer) })],

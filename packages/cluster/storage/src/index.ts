@@ -13,6 +13,7 @@ export type {
   Generation,
   CompactionCounts,
   CompactionSettings,
+  TombstoneClock,
   LogConfig,
   LogDirectory,
   LogDirectoryOptions,

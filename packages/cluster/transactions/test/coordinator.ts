@@ -48,6 +48,11 @@ export class Coordinator {
     return this.nowMs + this.wrongMs
   }
 
+  /** Like a broker that doubts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  private get latestMs(): number {
+    return Math.max(this.nowMs, this.wallMs)
+  }
+
   load(): TransactionShard {
     const machine = createTransactionShard(CONFIG, {
       takeProducerId: () => (this.hasProducerIds ? this.nextProducerId++ : null),
@@ -61,7 +66,7 @@ export class Coordinator {
   failOver(): void {
     this.markers = []
     this.machine = this.load()
-    this.done(this.machine.loaded(this.nowMs, this.wallMs))
+    this.done(this.machine.loaded(this.nowMs, this.latestMs))
   }
 
   init(producer: ProducerIdentity = NOBODY, timeoutMs = 60 * SECOND): InitProducerIdResult {
@@ -88,7 +93,7 @@ export class Coordinator {
     const errors: ErrorCode[] = []
     const reply = ({ error }: { readonly error: ErrorCode }): void => void errors.push(error)
     const asked = { transactionalId, ...identity(producer), partitions, raisesEpoch: true, reply }
-    this.done(this.machine.handle({ kind: 'addPartitions', ...asked }, this.nowMs, this.wallMs))
+    this.done(this.machine.handle({ kind: 'addPartitions', ...asked }, this.nowMs, this.latestMs))
     return errors
   }
 
@@ -125,7 +130,7 @@ export class Coordinator {
 
   tick(afterMs: number): void {
     this.nowMs += afterMs
-    this.done(this.machine.tick(this.nowMs, this.wallMs))
+    this.done(this.machine.tick(this.nowMs, this.latestMs, Math.min(this.nowMs, this.wallMs)))
   }
 
   get state(): string | undefined {
@@ -138,7 +143,7 @@ export class Coordinator {
       this.machine.handle(
         request((response) => (answer = { response })),
         this.nowMs,
-        this.wallMs,
+        this.latestMs,
       ),
     )
     notStrictEqual(answer, null, 'the request was not answered')

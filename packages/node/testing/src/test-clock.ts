@@ -17,6 +17,7 @@ export function durationMs(duration: unknown): number {
 
 /** The clocks of all nodes of a cluster: real time, and what the test has added to it. */
 export class TestClock implements Clock {
+  readonly isExact = true
   /** By how much the nodes are ahead of real time. */
   aheadMs = 0
   private readonly timers = new Set<TestTimers>()

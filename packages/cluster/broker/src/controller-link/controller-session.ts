@@ -8,7 +8,15 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { BrokerFrame, ControllerFrame, Hello, type Heartbeat, type Register, RpcDecodeError } from '@millrace/rpc'
+import {
+  type ClockReading,
+  BrokerFrame,
+  ControllerFrame,
+  Hello,
+  type Heartbeat,
+  type Register,
+  RpcDecodeError,
+} from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
 import { type KnownController, KnownControllers, type KnownControllersConfig } from './known-controllers.ts'
@@ -47,6 +55,7 @@ export interface ControllerSessionHandler {
   /** `confirmedUs` has advanced. */
   metadataConfirmed(): void
   heartbeatAcknowledged(): void
+  clocksReported(clocks: readonly ClockReading[], sentUs: number): void
   /** The controller still leads, and the registration or a heartbeat waits for its turn. */
   keptAlive(): void
   mayShutDown(): void
@@ -322,7 +331,9 @@ export class ControllerSession {
     }
     // Not reset at registration: the metadata that follows may be undecodable and cause another attempt.
     this.backoff.reset()
-    this.confirmations.responded(frame.committedIndex)
+    const sentUs = this.confirmations.responded(frame.committedIndex)
+    if (sentUs !== null && frame.clocks?.incomplete !== true)
+      this.handler.clocksReported(frame.clocks?.readings ?? [], sentUs)
     if (frame.mayShutDown) this.shutdownIndex = Math.min(this.shutdownIndex, frame.committedIndex)
     this.controllers.learn(frame.controllers)
     this.handler.heartbeatAcknowledged()

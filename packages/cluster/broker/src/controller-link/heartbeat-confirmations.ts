@@ -21,9 +21,11 @@ export class HeartbeatConfirmations {
     this.outstanding.push({ sentUs, pauses: this.pauses })
   }
 
-  responded(committedIndex: number): void {
+  /** Returns when the heartbeat was sent; null if the response is unsolicited. */
+  responded(committedIndex: number): number | null {
     const heartbeat = this.outstanding.shift()
     if (heartbeat !== undefined) this.answered.push({ ...heartbeat, committedIndex })
+    return heartbeat?.sentUs ?? null
   }
 
   /** The process was paused: only a heartbeat that is sent from now on confirms the broker epoch. */

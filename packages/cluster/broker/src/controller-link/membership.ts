@@ -1,8 +1,9 @@
 import { type Address, ErrorCode, errorName, type Steps, type Uuid, type World } from '@millrace/base'
 import { createImage, type FollowedImage } from '@millrace/metadata'
 import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import type { BrokerFrame, Heartbeat, Register } from '@millrace/rpc'
+import type { BrokerFrame, ClockReading, Heartbeat, Register } from '@millrace/rpc'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
+import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
@@ -62,6 +63,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private readonly producerIdRequests: ProducerIdRequests
   private readonly feed: ImageFeed
   private readonly isolationWatch: IsolationWatch
+  private clock: TrustedClock | null = null
   private disks: DiskReport | null = null
   private events: MembershipEvents | null = null
   private clusterId: Uuid | null
@@ -115,7 +117,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   /** To be called once, before `start`: these parts are built after this one because they need it. */
-  connect(disks: DiskReport, events: MembershipEvents): void {
+  connect(disks: DiskReport, events: MembershipEvents, clock: TrustedClock | null = null): void {
+    this.clock = clock
     this.disks = disks
     this.events = events
   }
@@ -247,6 +250,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       appliedIndex: this.feed.index,
       wantShutdown: this.state === 'stopping',
       wantFence: this.state === 'starting',
+      clock: this.clock?.reading() ?? null,
       missingAtLeaders: this.missingRecords.list(),
       stamps: this.disks?.stamps() ?? [],
       fullDirectories: this.disks?.fullDirectories() ?? [],
@@ -308,6 +312,10 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   heartbeatAcknowledged(): void {
     this.isolationWatch.heard()
+  }
+
+  clocksReported(clocks: readonly ClockReading[], sentUs: number): void {
+    this.clock?.compare(clocks, sentUs)
   }
 
   keptAlive(): void {

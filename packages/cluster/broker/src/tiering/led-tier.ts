@@ -14,7 +14,7 @@ import {
 } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { totalRetention } from '../replicas/topic-settings.ts'
-import type { RetentionClock } from '../retention-clock.ts'
+import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
 
@@ -29,7 +29,7 @@ export interface UploadServices {
   readonly world: World
   readonly io: TierIo
   readonly runner: DutyRunner
-  readonly retentionClock: RetentionClock
+  readonly clock: TrustedClock
   readonly counters: UploadCounters
   failed(fields: LogFields, failure: string): void
 }
@@ -129,7 +129,7 @@ export class LedTier {
 
 function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], services: UploadServices): LedPartition {
   const { topic, topicId, partition, log, machine, producers } = replica
-  const { world, retentionClock: clock } = services
+  const { world, clock } = services
   return {
     id: { topic, topicId, partition },
     leaderEpoch: machine.leaderEpoch,
@@ -141,9 +141,13 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
     segments: () => log.inspection.segments,
     stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),
     retention: () => totalRetention(replica.settings.config),
-    expiredEnd: (limits) => log.retention.expiredEnd(limits, machine.highWatermark, clock.nowMs()),
-    ageMs: (timestamp) => clock.nowMs() - clock.correctTimestamp(timestamp),
-    isClockNew: () => clock.isNew,
+    expiredEnd: (limits) =>
+      log.retention.expiredEnd(
+        { ...limits, correctTimestamp: clock.timestampCorrection() },
+        machine.highWatermark,
+        clock.earliestMs(),
+      ),
+    ageMs: (timestamp) => clock.earliestMs() - clock.timestampCorrection()(timestamp),
     nowUs: () => world.clock.monotonicUs(),
   }
 }

@@ -2,7 +2,7 @@ import { ErrorCode, LIMITS, type LogFields, RateLimitedLog, type Timer, type Uui
 import { DutyRunner } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
-import type { RetentionClock } from '../retention-clock.ts'
+import type { TrustedClock } from '../clock/trusted-clock.ts'
 import { DeletedTopics } from './deleted-topics.ts'
 import { LedTier, NO_BACKLOG, tierModeOf, type UploadServices } from './led-tier.ts'
 import type { TopicUploadStatus, UploadBacklog, UploadStatus } from './status.ts'
@@ -14,7 +14,7 @@ const PROGRESS_MS = 10_000
 
 export interface UploadsParts extends TierIoParts {
   readonly replicas: ReplicaSlots
-  readonly tasks: { readonly retentionClock: RetentionClock }
+  readonly clock: TrustedClock
 }
 
 /** Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes and at intervals. */
@@ -34,7 +34,7 @@ export class Uploads {
   private reportedUs: number | null = null
 
   constructor(parts: UploadsParts) {
-    const { world, config, membership, tasks } = parts
+    const { world, config, membership, clock } = parts
     const io = new TierIo(parts)
     this.parts = parts
     this.warnings = new RateLimitedLog(world.log, world.clock)
@@ -43,7 +43,7 @@ export class Uploads {
       world,
       io,
       runner: new DutyRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
-      retentionClock: tasks.retentionClock,
+      clock,
       counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
       failed: (fields, failure) => this.failed(fields, failure),
     }
@@ -114,13 +114,14 @@ export class Uploads {
   }
 
   private checkSome(): void {
-    const clock = this.services.retentionClock
+    const { clock } = this.services
     this.checkTimer = null
     let count = 0
     for (const replica of this.unchecked) {
       if (count++ >= LIMITS.replicasPerTurn) return this.checkSoon(replica)
       this.unchecked.delete(replica)
-      if (replica.settings.config.remoteStorageEnable) replica.applyRetention(clock.nowMs(), clock.correctTimestamp)
+      if (replica.settings.config.remoteStorageEnable)
+        replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
       this.tiers.get(replica)?.check()
     }
   }

@@ -8,10 +8,11 @@ import type { Commit } from './group-offsets.ts'
 /** The tolerated skew between the two clocks of a coordinator. */
 const TOLERANCE_MS = 3_600_000
 
-/** The monotonic time, used for timeouts, and the wall clock. */
+/** The monotonic time, used for timeouts, and the latest and earliest that the true time can be. */
 interface Clocks {
   readonly nowMs: number
   readonly wallMs: number
+  readonly earliestMs: number
 }
 
 /** What a round does with an offset. `unread` starts its retention period, `dated` restarts it. */
@@ -36,7 +37,7 @@ interface Budget {
 export class OffsetExpiry {
   dueMs = Number.POSITIVE_INFINITY
   private readonly registry: Registry
-  private loadedAt: Clocks = { nowMs: 0, wallMs: 0 }
+  private loadedAt = { nowMs: 0, wallMs: 0 }
   /** The groups that are still to be checked in this round; the last one is next. */
   private left: string[] = []
 
@@ -45,7 +46,7 @@ export class OffsetExpiry {
   }
 
   /** The coordinator has loaded its state. */
-  loaded(clocks: Clocks): void {
+  loaded(clocks: Omit<Clocks, 'earliestMs'>): void {
     this.loadedAt = clocks
     this.begin(clocks.nowMs)
   }
@@ -120,25 +121,20 @@ export class OffsetExpiry {
     if (since === null) return 'kept'
     const sinceMs = since(commit)
     if (sinceMs === Infinity && commit.expireMs === -1) return 'unread'
-    // Either clock can be ahead: the wall clock after a jump, the other one if the wall clock was wrong at the start.
-    if (!this.isOver(commit, sinceMs, Math.min(clocks.nowMs, clocks.wallMs))) return 'kept'
-    return this.isOver(commit, sinceMs, latest(this.loadedAt)) ? 'dated' : 'removed'
+    if (!this.isOver(commit, sinceMs, clocks.earliestMs)) return 'kept'
+    return this.isOver(commit, sinceMs, this.loadedAt.wallMs) ? 'dated' : 'removed'
   }
 
   /** Whether an offset seems older than this coordinator, which accepted it: the wall clock was behind, and has been corrected since. */
   private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
     const dateMs = Math.max(commitMs, unreadMs)
-    return dateMs >= latest(this.loadedAt) && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
+    return dateMs >= this.loadedAt.wallMs && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
   }
 
   private isOver(commit: Commit, sinceMs: number, nowMs: number): boolean {
     if (commit.expireMs !== -1) return nowMs >= commit.expireMs
     return nowMs - sinceMs >= this.registry.context.config.offsetsRetentionMs
   }
-}
-
-function latest({ nowMs, wallMs }: Clocks): number {
-  return Math.max(nowMs, wallMs)
 }
 
 function valueAfter(fate: Exclude<Fate, 'kept'>, commit: Commit, nowMs: number): ValueOf<'offsetCommit'> | null {

@@ -19,6 +19,7 @@ import {
   RecordReader,
 } from '@millrace/records'
 import type { BatchVisitor, BatchWork } from '../segment/record-reader.ts'
+import type { TombstoneClock } from '../types.ts'
 import type { OffsetMap } from './offset-map.ts'
 import type { CompactedTransactions } from './transactions.ts'
 
@@ -92,6 +93,7 @@ export interface CleaningOptions {
   readonly map: OffsetMap
   /** Milliseconds. */
   readonly nowMs: number
+  readonly clock?: TombstoneClock | undefined
   readonly deleteRetentionMs: number
   readonly transactions: CompactedTransactions
   /** Whether the pass has kept an earlier batch without reading its records. */
@@ -218,7 +220,7 @@ export class RecordCleaning {
     this.batch = batch
     this.filter = new RecordFilter(batch, section)
     const marked = hasDeleteHorizon(batch, 0)
-    const isExpired = marked && baseTimestamp(batch, 0) <= options.nowMs
+    const isExpired = marked && this.hasPassed(baseTimestamp(batch, 0))
     this.tombstonesGo = isExpired && !hasUnread && lastOffset(batch, 0) < options.purgeLimit()
     // If the map ends inside the batch, older records with the keys of its tombstones may remain.
     const mayEnd = !marked && !hasUnread && lastOffset(batch, 0) <= options.map.latest
@@ -226,7 +228,14 @@ export class RecordCleaning {
   }
 
   private horizonFrom(timeMs: number): number | null {
-    return timeMs <= LATEST_HORIZON ? timeMs : null
+    return timeMs <= LATEST_HORIZON && this.options.clock?.isCertain !== false ? timeMs : null
+  }
+
+  private hasPassed(horizonMs: number): boolean {
+    const { clock, deleteRetentionMs, nowMs } = this.options
+    const markedMs = horizonMs - deleteRetentionMs
+    const errorMs = (clock?.correctTimestamp(markedMs) ?? markedMs) - markedMs
+    return horizonMs + errorMs <= nowMs
   }
 
   advance(records: number): boolean {

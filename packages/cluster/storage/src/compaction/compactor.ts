@@ -57,7 +57,11 @@ export class Compactor {
     const plan = plans.find(({ log }) => !this.failed.has(log))
     if (plan === undefined) return this.rest()
     const beganUs = world.clock.monotonicUs()
-    const pass = new CompactionPass(plan, turns, { keyMapBytes: settings.keyMapBytes, nowMs })
+    const pass = new CompactionPass(plan, turns, {
+      keyMapBytes: settings.keyMapBytes,
+      nowMs,
+      clock: settings.tombstoneClock?.(),
+    })
     inOrder([(ended) => this.settle(plan, ended), (ended) => pass.run(ended)], (error) => {
       if (error !== null) this.passFailed(plan.log, error)
       else this.passed(plan.log, pass.did, world.clock.monotonicUs() - beganUs)

@@ -4,6 +4,7 @@ import { eachLimited, inOrder } from '../disk/flow.ts'
 import type { PacedTurns } from '../disk/paced-turns.ts'
 import { abandoned, visitBatches, type BatchVisitor } from '../segment/record-reader.ts'
 import { Segment } from '../segment/segment.ts'
+import type { TombstoneClock } from '../types.ts'
 import { Cleaning, KeyIndexing } from './batch-cleaning.ts'
 import { type CompactionPlan, groupsOf } from './choice.ts'
 import { CompactedFile } from './compacted-file.ts'
@@ -36,6 +37,7 @@ export class CompactionPass {
   private hasUnread = false
   private readonly generation: number
   private readonly nowMs: number
+  private readonly clock: TombstoneClock | undefined
   /** The result so far. */
   readonly did: { -readonly [Field in keyof Compacted]: Compacted[Field] } = {
     segments: 0,
@@ -46,7 +48,11 @@ export class CompactionPass {
   constructor(
     plan: CompactionPlan,
     turns: PacedTurns,
-    { keyMapBytes, nowMs }: { readonly keyMapBytes: number; readonly nowMs: number },
+    {
+      keyMapBytes,
+      nowMs,
+      clock,
+    }: { readonly keyMapBytes: number; readonly nowMs: number; readonly clock?: TombstoneClock | undefined },
   ) {
     this.plan = plan
     this.turns = turns
@@ -54,6 +60,7 @@ export class CompactionPass {
     this.map = new OffsetMap(keyMapBytes, plan.end - plan.dirtyFrom)
     this.generation = plan.log.generation
     this.nowMs = nowMs
+    this.clock = clock
   }
 
   /** Fails with ECLOSED if it was cancelled, and with `LogDamage` if the log is damaged. */
@@ -171,6 +178,7 @@ export class CompactionPass {
       transactions: this.transactions.next(),
       hasUnread: this.hasUnread,
       nowMs: this.nowMs,
+      clock: this.clock,
       deleteRetentionMs: log.config.deleteRetentionMs,
       purgeLimit: () => log.events.purgeLimit?.() ?? Infinity,
       keepsProducer: (producer, last) => {

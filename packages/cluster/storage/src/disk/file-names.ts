@@ -65,6 +65,7 @@ const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   '.millrace-lock',
   'reserved-space',
   'broker-epoch',
+  'clock-checkpoint',
   'directory-stamp',
   'next-producer-id',
   'controllers.json',

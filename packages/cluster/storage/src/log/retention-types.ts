@@ -31,5 +31,9 @@ export interface RetentionQuery {
   /** Where the oldest segment file begins. A crash can lower the log start, but not below this offset. */
   readonly storedStart: number
   /** Where the log would start if these limits applied to its sealed segments. It returns quickly, so a later call may find more. */
-  expiredEnd(limits: RetentionLimits, highWatermark: number, nowMs: number): number
+  expiredEnd(
+    limits: RetentionLimits & Pick<RetentionOptions, 'correctTimestamp'>,
+    highWatermark: number,
+    nowMs: number,
+  ): number
 }

@@ -25,6 +25,8 @@ interface Check extends RetentionLimits {
   readonly makesRoom: boolean
   /** Reading the ages of segments must not take more than a turn. */
   readonly isBrief: boolean
+  /** The limits are those for the local copies of a tiered log. */
+  readonly isLocal: boolean
 }
 
 const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
@@ -85,12 +87,19 @@ export class LogRetention implements RetentionQuery {
     if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
     const { local } = log.config
     const { retentionMs, retentionBytes } = local === undefined ? log.config : isLeader || full ? local : UNLIMITED
-    const check = { retentionMs, retentionBytes, makesRoom: log.mustShrink && isLeader, isBrief: again !== undefined }
+    const check = {
+      retentionMs,
+      retentionBytes,
+      makesRoom: log.mustShrink && isLeader,
+      isBrief: again !== undefined,
+      isLocal: local !== undefined,
+    }
     const committed = Math.min(highWatermark, log.writer.writtenEnd)
     const below = local === undefined ? committed : Math.min(committed, Math.max(deletableEnd, log.logStart))
     const reasons = this.deletable(below, nowMs, check)
     if (log.quarantined !== null) return log.logStart
-    if (reasons.length === log.segments.length && !this.rolled(nowMs)) reasons.pop()
+    if (reasons.length === log.segments.length && !this.rolled(Math.max(nowMs, log.services.world.clock.wallMs())))
+      reasons.pop()
     const first = log.segments[reasons.length]
     if (reasons.length > 0 && first !== undefined) {
       log.truncation.advanceLogStart(first.baseOffset)
@@ -104,10 +113,17 @@ export class LogRetention implements RetentionQuery {
     return log.logStart
   }
 
-  expiredEnd(limits: RetentionLimits, highWatermark: number, nowMs: number): number {
+  expiredEnd(
+    limits: RetentionLimits & Pick<RetentionOptions, 'correctTimestamp'>,
+    highWatermark: number,
+    nowMs: number,
+  ): number {
     const { log } = this
+    this.correctTimestamp = limits.correctTimestamp ?? this.correctTimestamp
     const below = Math.min(highWatermark, log.active.baseOffset)
-    const expired = log.isUsable ? this.deletable(below, nowMs, { ...limits, makesRoom: false, isBrief: true }) : []
+    const expired = log.isUsable
+      ? this.deletable(below, nowMs, { ...limits, makesRoom: false, isBrief: true, isLocal: false })
+      : []
     return Math.max(log.logStart, log.segments[expired.length]?.baseOffset ?? 0)
   }
 
@@ -131,7 +147,7 @@ export class LogRetention implements RetentionQuery {
 
   /** The reason for each of the oldest segments that may be deleted, which can include the active one. */
   private deletable(below: number, nowMs: number, check: Check): Reason[] {
-    const { retentionMs, retentionBytes, makesRoom, isBrief } = check
+    const { retentionMs, retentionBytes, makesRoom, isBrief, isLocal } = check
     const { log } = this
     const { segments, config, services } = log
     const deletes = config.cleanupPolicy.includes('delete')
@@ -148,7 +164,7 @@ export class LogRetention implements RetentionQuery {
       if (mayGo && end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
       else if (makesRoom && excess > retentionBytes) reasons.push(LOWERED)
-      else if (deletes && retentionMs >= 0 && this.isExpired(segment, { nowMs, retentionMs }, mayRead))
+      else if (deletes && retentionMs >= 0 && this.isExpired(segment, { nowMs, retentionMs, isLocal }, mayRead))
         reasons.push('retention.ms')
       else break
       excess -= segment.size
@@ -165,9 +181,11 @@ export class LogRetention implements RetentionQuery {
 
   private isExpired(
     segment: Segment,
-    { nowMs, retentionMs }: { nowMs: number; retentionMs: number },
+    { nowMs, retentionMs, isLocal }: { nowMs: number; retentionMs: number; isLocal: boolean },
     mayRead: () => boolean,
   ): boolean {
+    // Deleting a local copy loses no record, so one that is dated in the future does not keep it.
+    if (isLocal && nowMs - this.correctTimestamp(segment.modifiedMs) > retentionMs) return true
     const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs, retentionMs) : null
     if (age === null || age === 'unread') this.survey(segment, nowMs)
     return age === 'expired'
@@ -184,7 +202,7 @@ export class LogRetention implements RetentionQuery {
     const largest = last >= 0 ? last : segment.largestTimestampNow(disk)
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs)) {
-      if (largest > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
+      if (this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
       return 'young'
     }
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.

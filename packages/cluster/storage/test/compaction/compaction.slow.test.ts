@@ -123,6 +123,26 @@ describe('compaction', () => {
     }
   })
 
+  it.each(['doubted', 'unnoticed'])('keeps a tombstone that was first compacted while a late clock was %s', (how) => {
+    const day = 86_400_000
+    const of = setup({ deleteRetentionMs: day })
+    const lateMs = of.world.clock.wallMs()
+    append(of, [{ key: 'gone', value: null }])
+    const kept = [0, 30, 30.5, 32].map((days) => {
+      const isCertain = how === 'unnoticed' || days > 0
+      const correctTimestamp = (ms: number): number => (how === 'unnoticed' && ms === lateMs ? ms + 30 * day : ms)
+      fill(of, 100, 2)
+      settle(of, of.log)
+      compact(of, {
+        ...UNLIMITED,
+        nowMs: () => lateMs + days * day,
+        tombstoneClock: () => ({ isCertain, correctTimestamp }),
+      })
+      return recordsOf(all(of)).some(({ key }) => key === 'gone')
+    })
+    expect(kept).toEqual([true, true, true, false])
+  })
+
   it('takes a record for old, and removes a tombstone, only by the time that it is given', () => {
     const day = 86_400_000
     const of = setup({ minCompactionLagMs: day, deleteRetentionMs: day })

@@ -36,6 +36,16 @@ describe('a tiered log', () => {
     expect(log.logStart).toBe(0)
   })
 
+  it('deletes the local copy of a record dated in the future, which total retention keeps', () => {
+    const limits = { retentionMs: 1000, retentionBytes: -1 }
+    const { log } = createLog(openDirectory(new SimWorld(1)), { ...FOREVER, local: { ...local, ...limits } })
+    for (let at = 0; at < 60; at += 2)
+      log.append([batchAt({ at, records: 2, bytes: 320, timestamp: at === 0 ? T0 + 3_000_000 : T0 })], T0)
+    expect(log.applyRetention(60, T0 + 500, { deletableEnd: 40 })).toBe(0)
+    expect(log.retention.expiredEnd(limits, 60, T0 + 2000)).toBe(0)
+    expect(log.applyRetention(60, T0 + 2000, { deletableEnd: 40 })).toBe(40)
+  })
+
   it('of a follower deletes only below the log start, and rolls a segment that contains it', () => {
     const { world, log } = tenSegments({ local, fileDeleteDelayMs: 60_000 })
     const follower = { isLeader: false, deletableEnd: 200 }

@@ -35,8 +35,6 @@ export interface LedPartition {
   expiredEnd(limits: TotalRetention): number
   /** The age of a timestamp by the clock for retention. */
   ageMs(timestamp: number): number
-  /** Whether the broker has started so recently that a wrong wall clock may yet be corrected. */
-  isClockNew(): boolean
   /** Monotonic. */
   nowUs(): number
 }

@@ -7,7 +7,6 @@ import type { TransactionRecord } from './transaction-record.ts'
 interface DatedDecision {
   readonly nowMs: number
   readonly dateMs: number
-  ageOf(dateMs: number): number
   record(record: TransactionRecord): void
 }
 
@@ -16,7 +15,6 @@ export class IdExpiry {
   dueMs = 0
   private readonly config: TransactionsConfig
   private readonly all: ReadonlyMap<string, Transaction>
-  /** By the later clock. */
   private loadedMs = 0
   /** The ids that the check in progress has not seen yet. */
   private left: Iterator<Transaction, undefined> | null = null
@@ -31,7 +29,7 @@ export class IdExpiry {
     this.loadedMs = dateMs
   }
 
-  tick(out: DatedDecision): void {
+  tick(out: DatedDecision, earliestMs: number): void {
     if (out.nowMs < this.dueMs) return
     this.left ??= this.all.values()
     for (
@@ -45,7 +43,7 @@ export class IdExpiry {
         this.dueMs = out.nowMs + this.config.expirationCheckMs
         return
       }
-      if (this.expire(transaction, out)) changes++
+      if (this.expire(transaction, out, earliestMs)) changes++
     }
   }
 
@@ -53,9 +51,9 @@ export class IdExpiry {
    * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it gets a new timestamp, because the clock of the previous
    * coordinator may have been behind, as with committed offsets.
    */
-  private expire({ transactionalId, log, isOpen }: Transaction, out: DatedDecision): boolean {
+  private expire({ transactionalId, log, isOpen }: Transaction, out: DatedDecision, earliestMs: number): boolean {
     const { expirationMs } = this.config
-    if (isOpen || out.ageOf(log.lastUpdateMs) < expirationMs) return false
+    if (isOpen || earliestMs - log.lastUpdateMs < expirationMs) return false
     const isSeen = this.loadedMs - log.lastUpdateMs < expirationMs
     out.record({ transactionalId, state: isSeen ? null : { ...log, lastUpdateMs: out.dateMs } })
     return true

@@ -29,27 +29,15 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 /** In characters. The key of a record has at most 32,767 bytes. */
 const MAX_ID_LENGTH = 10_000
 
-/**
- * Collects the result of one call. Timestamps in the log are those of the later clock, and are compared with the earlier one, so that a clock that is wrong for a
- * while lets nothing expire.
- */
+/** Collects the result of one call. `dateMs` is the time for timestamps in the log. */
 class Out extends DecisionBuilder<TransactionRecord> {
   readonly nowMs: number
-  private readonly wallMs: number
+  readonly dateMs: number
 
   constructor(apply: (record: TransactionRecord) => void, nowMs: number, wallMs: number) {
     super(encodeTransactionRecord, apply)
     this.nowMs = nowMs
-    this.wallMs = wallMs
-  }
-
-  get dateMs(): number {
-    return Math.max(this.nowMs, this.wallMs)
-  }
-
-  /** A lower bound for the age of something with this timestamp. */
-  ageOf(dateMs: number): number {
-    return Math.min(this.nowMs, this.wallMs) - dateMs
+    this.dateMs = wallMs
   }
 }
 
@@ -144,13 +132,13 @@ class Shard implements TransactionShard {
     return kind === 'verifyPartitions'
   }
 
-  tick(nowMs: number, wallMs = nowMs): Decision {
+  tick(nowMs: number, wallMs = nowMs, earliestMs = wallMs): Decision {
     const out = this.decision(nowMs, wallMs)
     if (nowMs >= this.timeoutCheckMs) {
       this.timeoutCheckMs = nowMs + this.config.timeoutCheckMs
       for (const transaction of this.open) this.checkOpen(transaction, out)
     }
-    this.expiry.tick(out)
+    this.expiry.tick(out, earliestMs)
     return out
   }
 

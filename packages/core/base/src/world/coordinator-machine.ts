@@ -68,8 +68,8 @@ export interface CoordinatorMachine<Request> {
   handle(request: Request, nowMs: number, wallMs?: number): Decision
   /** Whether the request can be handled while the log accepts no records. */
   isReadOnly(request: Request): boolean
-  /** Does what is due. */
-  tick(nowMs: number, wallMs?: number): Decision
+  /** Does what is due. What has a timestamp expires by `earliestMs`, the earliest that the true time can be. */
+  tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */
   readonly nextDueMs: number
 }

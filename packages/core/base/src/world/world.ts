@@ -38,6 +38,10 @@ export interface Clock {
   monotonicUs(): number
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
+  /** The earliest that the true time can be, if the clock knows its error, as a broker's does. Use it to decide that something has expired. */
+  earliestMs?(): number
+  /** The wall clock defines the true time, as that of a test cluster does, so it is never doubted. */
+  readonly isExact?: boolean
 }
 
 /** The longest delay of `setTimeout`, about 25 days. Node fires longer ones, such as `Infinity`, after a millisecond. */

@@ -66,6 +66,21 @@ export const METRICS = {
     [],
     '1 while this broker redirects clients to other brokers, because it reaches no controller and the cluster may have one; otherwise 0.',
   ),
+  clockOffset: gauge(
+    'millrace_broker_clock_offset_seconds',
+    [],
+    'How far the wall clock of this broker is ahead of the majority of the nodes; 0 if it is within a minute, or no majority agrees.',
+  ),
+  clockUncertainty: gauge(
+    'millrace_broker_clock_uncertainty_seconds',
+    [],
+    'By how much retention and other expiry may be late, because this broker doubts the time.',
+  ),
+  wrongClocks: gauge(
+    'millrace_cluster_wrong_clocks',
+    [],
+    'Number of nodes whose clocks differ from the majority by more than a minute; all of them if no majority agrees.',
+  ),
   underReplicated: gauge(
     'millrace_broker_under_replicated_partitions',
     [],
@@ -269,10 +284,13 @@ function topicSums({ partitions }: GroupLag): ReadonlyMap<string, number> {
   return sums
 }
 
-function addBroker(into: Exposition, { partitions, counters, isolation, share }: BrokerStatus): void {
+function addBroker(into: Exposition, { partitions, counters, isolation, clock, share }: BrokerStatus): void {
   const { leaders, underReplicated, underMinIsr, ...phases } = partitions
   for (const [state, count] of Object.entries(phases)) into.add(METRICS.replicas, [state], count)
   into.add(METRICS.leaders, [], leaders)
+  into.add(METRICS.clockOffset, [], clock.offsetMs / 1000)
+  into.add(METRICS.clockUncertainty, [], clock.uncertaintyMs / 1000)
+  into.add(METRICS.wrongClocks, [], clock.wrongNodes.length)
   into.add(METRICS.isolated, [], isolation === 'none' ? 0 : 1)
   into.add(METRICS.underReplicated, [], underReplicated)
   into.add(METRICS.underMinIsr, [], underMinIsr)

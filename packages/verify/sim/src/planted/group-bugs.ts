@@ -34,17 +34,18 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
     'wrong-clock',
     bug(
       'offsets expire by a clock that is wrong',
-      ['cluster/groups/src/offsets/expiry.ts', 'Math.min(clocks.nowMs, clocks.wallMs)', 'clocks.wallMs'],
+      ['cluster/broker/src/clock/trusted-clock.ts', "this.read('latestMs')", 'this.machine.wallMs()'],
+      ['cluster/groups/src/offsets/expiry.ts', 'clocks.earliestMs', 'clocks.wallMs'],
       ['cluster/groups/src/offsets/expiry.ts', "if (this.isDatedTooEarly(commit, clocks)) return 'dated'", ''],
     ),
   ),
   rare(
     'wrong-clock',
-    bug('offsets expire because the clock was late when they were committed', [
-      'cluster/groups/src/offsets/expiry.ts',
-      "? 'dated' : 'removed'",
-      "? 'removed' : 'removed'",
-    ]),
+    bug(
+      'offsets expire because the clock was late when they were committed',
+      ['cluster/broker/src/clock/trusted-clock.ts', "this.read('latestMs')", 'this.machine.wallMs()'],
+      ['cluster/groups/src/offsets/expiry.ts', "? 'dated' : 'removed'", "? 'removed' : 'removed'"],
+    ),
   ),
   rare(
     'busy-topics',

@@ -78,6 +78,22 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
     ]),
   ].map((one) => rare('tiered', one)),
   rare(
+    'clocks',
+    bug('a broker trusts the clocks at startup', [
+      'cluster/broker/src/clock/clock-trust.ts',
+      'this.establishedMs = establishedMs - monotonicMs',
+      '',
+    ]),
+  ),
+  rare(
+    'clocks',
+    bug('a broker does not compare its clock with those of its peers', [
+      'cluster/broker/src/clock/trusted-clock.ts',
+      '? [] : clocks',
+      '? [] : []',
+    ]),
+  ),
+  rare(
     ['tiered', ' retention.bytes='],
     bug('total retention leaves less than retention.bytes', [
       'cluster/tiering/src/upload/total-retention.ts',

@@ -20,6 +20,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   consumers: { one: 70, three: 30, five: 0, split: 0 },
   queues: { one: 20, three: 80, five: 0, split: 0 },
   tiered: { one: 10, three: 80, five: 4, split: 6 },
+  clocks: { one: 20, three: 65, five: 5, split: 10 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
@@ -27,7 +28,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
 export function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES {
   if (scenario === 'migration' && losesElection(seed)) return ONLY_THREE
   if (scenario === 'queues' && lastingKindOf(seed) !== null) return ONLY_THREE
-  if (scenario === 'tiered' && electsUncleanly(seed)) return ONLY_THREE
+  if ((scenario === 'tiered' || scenario === 'clocks') && electsUncleanly(seed)) return ONLY_THREE
   if (scenario === 'lasting-fault' && isControllerSpared(seed)) return { one: 0, three: 0, five: 0, split: 100 }
   return SHAPES_OF[scenario ?? 'random'] ?? SHAPES
 }

@@ -191,7 +191,7 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
           ...drawOperations(random, shape),
         ]),
   ])
-  // Time-based retention trusts the clock of its broker, as in Kafka, and would delete records that must still be there in the end.
+  // Here most clocks can be wrong from the founding on, which no node can detect. The scenario `clocks` checks retention.
   const retention = hasGoodClocks({ acts }) ? {} : { 'log.retention.ms': '-1' }
   const founders = scenario === 'operations' ? drawFounders(new Draw(random.fork('founders')), nodes) : {}
   const seesMounts = acts.some(({ kind }) => kind === 'unmount') && new Draw(random.fork('mounts')).chance(50)

@@ -292,6 +292,7 @@ const SCENARIOS = {
   consumers: none,
   queues: none,
   tiered: none,
+  clocks: none,
   mixed: none,
 }
 

@@ -21,6 +21,9 @@ import type { SimNode } from './sim-node.ts'
 import type { Story } from './story.ts'
 
 const S = 1_000_000
+const CLOCK_TOLERANCE_MS = 60_000
+/** Brokers compare their clocks in whole milliseconds. */
+const ROUNDING_MS = 5
 const CACHE_LOOK_US = 300_000
 
 export interface TieredParts {
@@ -65,9 +68,7 @@ export class TieredRun {
       changing: (key, bytes, by) => this.changing(key, bytes, by),
     })
     this.bucket.faults = plan.bucket
-    this.checks = new TierChecks(this.bucket.objects, () =>
-      Math.max(...this.brokers.map(({ machine }) => machine.clock.wallMs())),
-    )
+    this.checks = new TierChecks(this.bucket.objects, () => this.latestTimeMs())
     invariants.observer = this.checks
     const tell = (who: string, text: string): void => story.tell(who, text)
     const bootstrap = this.brokers.map(({ machine }) => ({ host: machine.host, port: 9092 }))
@@ -126,6 +127,14 @@ export class TieredRun {
     for (const model of checks.all) checkNoDuplicates(model)
     await this.sweep()
     judge.after(0, () => this.admin.process.kill())
+  }
+
+  /** The true time, or that of a broker whose clock is ahead by too little to be doubted. */
+  private latestTimeMs(): number {
+    const trueMs = new SimClock(this.parts.bench.schedule).wallMs()
+    const times = this.brokers.map(({ machine }) => machine.clock.wallMs())
+    const plausible = times.filter((timeMs) => Math.abs(timeMs - trueMs) <= CLOCK_TOLERANCE_MS)
+    return Math.max(...plausible, plausible.length < times.length ? trueMs + ROUNDING_MS : 0)
   }
 
   private start(): void {

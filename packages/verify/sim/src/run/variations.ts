@@ -2,6 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { withLastingFault } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { withWrongClocks } from './clocks-plan.ts'
 import { withDamagedFiles } from './damaged-files.ts'
 import { withDividedDecisions } from './divided-decisions.ts'
 import { withForeignFiles } from './foreign-files.ts'
@@ -34,6 +35,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   consumers: withConsumers,
   queues: withQueues,
   tiered: withTiers,
+  clocks: withWrongClocks,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,

@@ -219,7 +219,7 @@ export class GroupCoordinator implements Groups {
 
   private topicsChanged(shard: LoadedShard, missing: readonly MissingPartitions[]): void {
     if (missing.length > 0) this.removeOffsets(shard, missing)
-    shard.schedule((machine, nowMs, wallMs) => machine.tick(nowMs, wallMs))
+    shard.schedule((machine, ...times) => machine.tick(...times))
   }
 
   private removeOffsets(shard: LoadedShard, missing: readonly MissingPartitions[]): void {

@@ -45,8 +45,8 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   loaded(shard: Shard<Request, Machine>): void
 }
 
-/** A call of the state machine, which gets the steady time for timeouts, and the wall-clock time. */
-type Call<Machine> = (machine: Machine, nowMs: number, wallMs: number) => Decision
+/** A call of the state machine, which gets the steady time for timeouts, and the times for timestamps and for expiry. */
+type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number, earliestMs: number]) => Decision
 
 /**
  * One partition of a coordinator's internal topic, while this broker is its leader in one leader epoch.
@@ -193,7 +193,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     if (current === null) return
     let decision: Decision
     try {
-      decision = call(current, host.time.nowMs(), host.world.clock.wallMs())
+      const { clock } = host.world
+      decision = call(current, host.time.nowMs(), clock.wallMs(), clock.earliestMs?.() ?? clock.wallMs())
     } catch (error) {
       return this.machineFailed(error)
     }
@@ -292,7 +293,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     const { scheduled } = this
     this.scheduled = []
     for (const call of scheduled) call()
-    if (this.dueMs <= this.nowMs) this.decide(null, (machine, nowMs, wallMs) => machine.tick(nowMs, wallMs))
+    if (this.dueMs <= this.nowMs) this.decide(null, (machine, ...times) => machine.tick(...times))
     this.timer.update()
   }
 }

@@ -19,7 +19,7 @@ export class TierChecks implements PartitionObserver, TierFacts {
   private readonly committedKeys = new Set<string>()
   private readonly wallMs: () => number
 
-  /** `wallMs` returns the time of the clock that is furthest ahead. */
+  /** `wallMs` returns the latest time by which records may expire. */
   constructor(objects: ReadonlyMap<string, Uint8Array>, wallMs: () => number) {
     this.objects = objects
     this.wallMs = wallMs

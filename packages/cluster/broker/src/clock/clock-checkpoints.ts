@@ -1,0 +1,86 @@
+import { crc32 } from 'node:zlib'
+import { readSmallFile, replaceSmallFile, type World } from '@millrace/base'
+import type { LogDirectory } from '../directories/log-directory.ts'
+import type { ClockCheckpoint } from './clock-trust.ts'
+import type { TrustedClock } from './trusted-clock.ts'
+
+const NAME = 'clock-checkpoint'
+/** Half the tolerance between clocks, so that a quick restart is no step. */
+const INTERVAL_US = 30_000_000
+
+/** Persists the state of the trusted clock in each log directory. An outdated checkpoint only delays expiry. */
+export class ClockCheckpoints {
+  private readonly world: World
+  private readonly clock: TrustedClock
+  private readonly directories: readonly LogDirectory[]
+  private readonly writing = new Set<LogDirectory>()
+  private written = { atUs: Number.NEGATIVE_INFINITY, latePeriods: 0 }
+  private ended: (() => void) | null = null
+
+  constructor(world: World, clock: TrustedClock, directories: readonly LogDirectory[]) {
+    this.world = world
+    this.clock = clock
+    this.directories = directories
+  }
+
+  /** Restores the newest checkpoint. Without one, as after an upgrade, the directory stamps show when the broker last ran. */
+  read(stamps: readonly { readonly stamp: number }[], done: () => void): void {
+    const found: ClockCheckpoint[] = []
+    let left = this.directories.length
+    for (const { path } of this.directories)
+      readSmallFile(this.world.disk, `${path}/${NAME}`, (error, content) => {
+        const checkpoint = error === null && content !== null ? decode(content) : null
+        if (checkpoint !== null) found.push(checkpoint)
+        if (--left > 0) return
+        // A stamp never decreases, so one in the future proves nothing.
+        const stampedMs = Math.min(this.clock.wallMs(), Math.max(...stamps.map(({ stamp }) => stamp)))
+        const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
+        if (newest !== undefined) this.clock.restore(newest)
+        else if (stamps.length > 0) this.clock.restore({ establishedMs: stampedMs, step: null, late: [] })
+        done()
+      })
+  }
+
+  /** Writes a checkpoint at intervals, and when a clock is found to be behind. To be called often. */
+  tick(): void {
+    const checkpoint = this.clock.checkpoint()
+    const atUs = this.clock.monotonicUs()
+    if (checkpoint === null) return
+    const latePeriods = checkpoint.late.length
+    if (atUs - this.written.atUs < INTERVAL_US && latePeriods === this.written.latePeriods) return
+    this.written = { atUs, latePeriods }
+    for (const directory of this.directories) this.write(directory, encode(checkpoint))
+  }
+
+  /** Calls `done` when no write is in progress. */
+  end(done: () => void): void {
+    if (this.writing.size === 0) done()
+    else this.ended = done
+  }
+
+  private write(directory: LogDirectory, content: Uint8Array): void {
+    const { world, writing } = this
+    const { path, failure, stalled } = directory
+    if (failure !== null || stalled || writing.has(directory)) return
+    writing.add(directory)
+    const write = replaceSmallFile(world.disk, path, NAME, content)
+    write((error) => {
+      writing.delete(directory)
+      // A full disk is logged elsewhere.
+      if (error !== null && error.code !== 'ENOSPC')
+        world.log.warn({ directory: path, error }, `cannot write ${NAME}; retrying`)
+      if (writing.size === 0) this.ended?.()
+    })
+  }
+}
+
+function encode(checkpoint: ClockCheckpoint): Uint8Array {
+  const json = JSON.stringify(checkpoint)
+  return new TextEncoder().encode(`${json} ${crc32(json)}\n`)
+}
+
+/** Null if the file is damaged. */
+function decode(content: Uint8Array): ClockCheckpoint | null {
+  const [, json, checksum] = /^(\{.*\}) (\d+)\n$/.exec(new TextDecoder().decode(content)) ?? []
+  return json !== undefined && crc32(json) === Number(checksum) ? (JSON.parse(json) as ClockCheckpoint) : null
+}

@@ -1,0 +1,148 @@
+import { agree, ClockHistory, type LatePeriod } from './clock-history.ts'
+
+/** How long a step of the observed time must last before it is accepted. */
+export const TRUST_DELAY_MS = 3_600_000
+
+/** Both clocks of this machine at one moment. */
+export interface ClockSample {
+  readonly monotonicMs: number
+  readonly wallMs: number
+}
+
+/** The clocks of a node. One that is no broker, or has just started, has no established time. */
+export interface NodeClock {
+  readonly nodeId: number
+  readonly wallMs: number
+  readonly establishedMs: number | null
+}
+
+/** A difference between the observed and the established time: its smallest size so far, and for how long it has lasted. */
+interface Step {
+  readonly byMs: number
+  readonly lastedMs: number
+}
+
+/** What outlasts a restart. */
+export interface ClockCheckpoint {
+  readonly establishedMs: number
+  readonly step: Step | null
+  readonly late: readonly LatePeriod[]
+}
+
+/** The bounds of the true time, as offsets from the monotonic clock. */
+export interface Verdict {
+  readonly earliestMs: number
+  readonly latestMs: number
+  /** The observed time; null if no majority of the clocks agrees. */
+  readonly observedMs: number | null
+  /** The nodes whose clocks are not in the majority. */
+  readonly wrongNodes: readonly number[]
+}
+
+/**
+ * The rule for trusting the wall clock (docs/internals/clocks.md). The *observed* time is what a majority of the wall clocks shows. The
+ * *established* time runs with the monotonic clock, and continues after a restart where it stopped. While they differ, things expire by the
+ * earlier one and get timestamps from the later one. The observed time becomes established when the difference has lasted for an hour, or
+ * when the peers have established it already.
+ *
+ * All times in the state are offsets from the monotonic clock, so they stay constant while time passes.
+ */
+export class ClockTrust {
+  readonly history = new ClockHistory()
+  private readonly nodeId: number
+  private peers: readonly NodeClock[] = []
+  private establishedMs: number | null = null
+  private step: Step | null = null
+  /** The monotonic time of the last comparison. */
+  private comparedMs: number | null = null
+
+  constructor(nodeId: number) {
+    this.nodeId = nodeId
+  }
+
+  get hasCompared(): boolean {
+    return this.comparedMs !== null
+  }
+
+  restore({ monotonicMs }: ClockSample, { establishedMs, step, late }: ClockCheckpoint): void {
+    this.establishedMs = establishedMs - monotonicMs
+    this.step = step
+    this.history.restore(late)
+  }
+
+  /** Null until the first comparison. */
+  checkpoint(sample: ClockSample): ClockCheckpoint | null {
+    const late = this.history.latePeriods(this.observe(sample).latestMs)
+    if (this.establishedMs === null || !this.hasCompared) return null
+    return { establishedMs: sample.monotonicMs + this.establishedMs, step: this.step, late }
+  }
+
+  observe({ monotonicMs, wallMs }: ClockSample): Verdict {
+    const ownMs = wallMs - monotonicMs
+    const clocks = [...this.peers, { nodeId: this.nodeId, wallMs: ownMs }]
+    const times = clocks.map((clock) => clock.wallMs)
+    const majorityMs = majorityTime(times)
+    const observedMs = majorityMs !== null && agree(majorityMs, ownMs) ? ownMs : majorityMs
+    if (observedMs !== null && agree(observedMs, this.establishedMs ?? Infinity)) this.establish(observedMs)
+    const establishedMs = this.establishedMs ?? observedMs ?? ownMs
+    // A single peer that is ahead must not move our timestamps into the future.
+    const latestMs = Math.max(establishedMs, observedMs ?? ownMs)
+    for (const offsetMs of [...times, latestMs]) this.history.record(monotonicMs, offsetMs)
+    const wrong = clocks.filter((clock) => majorityMs === null || !agree(clock.wallMs, majorityMs))
+    return {
+      earliestMs: Math.min(establishedMs, observedMs ?? Math.min(...times)),
+      latestMs,
+      observedMs,
+      wrongNodes: wrong.map(({ nodeId }) => nodeId).sort((a, b) => a - b),
+    }
+  }
+
+  /** Takes the current clocks of the cluster. Only this accepts a step, so an isolated broker never does. */
+  compare(sample: ClockSample, clocks: readonly NodeClock[]): void {
+    const { monotonicMs } = sample
+    const elapsedMs = monotonicMs - (this.comparedMs ?? monotonicMs)
+    this.comparedMs = monotonicMs
+    this.peers = clocks.filter(({ nodeId }) => nodeId !== this.nodeId).map((clock) => asOffsets(clock, monotonicMs))
+    const { observedMs, earliestMs, latestMs } = this.observe(sample)
+    this.history.discardAfter(monotonicMs + latestMs)
+    this.establishedMs ??= earliestMs
+    if (observedMs === null || observedMs === this.establishedMs) this.step = null
+    else if (observedMs === sample.wallMs - monotonicMs && this.isConfirmed(observedMs)) this.establish(observedMs)
+    else {
+      this.step = continued(this.step, observedMs - this.establishedMs, elapsedMs)
+      if (this.step.lastedMs >= TRUST_DELAY_MS) this.establish(this.establishedMs + this.step.byMs)
+    }
+  }
+
+  /** Whether the brokers that have established this time are a majority together with this one. */
+  private isConfirmed(observedMs: number): boolean {
+    const times = this.peers.flatMap(({ establishedMs }) => establishedMs ?? [])
+    const confirming = times.filter((timeMs) => agree(timeMs, observedMs)).length
+    return confirming > 0 && 2 * confirming >= times.length
+  }
+
+  private establish(offsetMs: number): void {
+    this.establishedMs = offsetMs
+    this.step = null
+  }
+}
+
+/** The median, if more than half of the times agree with it. */
+function majorityTime(times: readonly number[]): number | null {
+  const medianMs = times.toSorted((a, b) => a - b)[(times.length - 1) >> 1] as number
+  return 2 * times.filter((timeMs) => agree(timeMs, medianMs)).length > times.length ? medianMs : null
+}
+
+/** A step that grows, as it does with each restart, keeps its size: the rest has not lasted as long, and waits for an hour of its own. */
+function continued(step: Step | null, byMs: number, elapsedMs: number): Step {
+  if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }
+  return { byMs: Math.abs(byMs) < Math.abs(step.byMs) ? byMs : step.byMs, lastedMs: step.lastedMs + elapsedMs }
+}
+
+function asOffsets({ nodeId, wallMs, establishedMs }: NodeClock, monotonicMs: number): NodeClock {
+  return {
+    nodeId,
+    wallMs: wallMs - monotonicMs,
+    establishedMs: establishedMs === null ? null : establishedMs - monotonicMs,
+  }
+}

@@ -1,0 +1,129 @@
+import type { Clock, Logger, World } from '@millrace/base'
+import { type ClockCheckpoint, type ClockSample, ClockTrust, type NodeClock, type Verdict } from './clock-trust.ts'
+
+/** Every append reads the clock, so a verdict is reused until this much time has passed, or the wall clock was set by as much. */
+const VERDICT_MS = 1000
+/** The clocks in a response that took longer than this would seem to be behind. */
+const MAX_ROUND_TRIP_US = 10_000_000
+const LOG_AGAIN_MS = 3_600_000
+
+/** How far a broker trusts its wall clock. */
+export interface ClockStatus {
+  /** How far the wall clock is ahead of the majority's; 0 if it agrees, or there is no majority. */
+  readonly offsetMs: number
+  /** By how much expiry may be late. */
+  readonly uncertaintyMs: number
+  /** The nodes whose clocks are not in the majority. */
+  readonly wrongNodes: readonly number[]
+}
+
+/** The clock in the `World` of all parts of a broker: the machine's clock, corrected by `ClockTrust`. */
+export class TrustedClock implements Clock {
+  private readonly machine: Clock
+  private readonly log: Logger
+  private readonly nodeId: number
+  private readonly trust: ClockTrust
+  private cached: { readonly atMs: number; readonly ownMs: number; readonly verdict: Verdict } | null = null
+  private logged: { readonly problem: string | null; readonly atMs: number } = { problem: null, atMs: 0 }
+
+  constructor({ clock, log }: Pick<World, 'clock' | 'log'>, nodeId: number) {
+    this.machine = clock
+    this.log = log
+    this.nodeId = nodeId
+    this.trust = new ClockTrust(nodeId)
+  }
+
+  monotonicUs(): number {
+    return this.machine.monotonicUs()
+  }
+
+  /** The latest that the true time can be: the time for timestamps. */
+  wallMs(): number {
+    return this.read('latestMs')
+  }
+
+  /** The earliest that the true time can be: the time by which things expire or become due. 0 until the clock was compared with the cluster's. */
+  earliestMs(): number {
+    return this.trust.hasCompared ? this.read('earliestMs') : 0
+  }
+
+  /** Returns a function that corrects the timestamps of wrong clocks, for comparison with what `earliestMs` returns at this moment. */
+  timestampCorrection(): (timestampMs: number) => number {
+    if (!this.trust.hasCompared) return (timestampMs) => timestampMs
+    const sample = this.sample()
+    const { earliestMs } = this.verdict(sample)
+    return (timestampMs) => this.trust.history.correct(timestampMs, earliestMs, sample.monotonicMs + earliestMs)
+  }
+
+  restore(checkpoint: ClockCheckpoint): void {
+    if (this.machine.isExact !== true) this.trust.restore(this.sample(), checkpoint)
+    this.cached = null
+  }
+
+  checkpoint(): ClockCheckpoint | null {
+    return this.trust.checkpoint(this.sample())
+  }
+
+  /** What this broker reports in a heartbeat. */
+  reading(): NodeClock {
+    const establishedMs = this.checkpoint()?.establishedMs ?? null
+    return { nodeId: this.nodeId, wallMs: this.sample().wallMs, establishedMs }
+  }
+
+  /** Takes the clocks from the response to a heartbeat that was sent at `sentUs`. */
+  compare(clocks: readonly NodeClock[], sentUs: number): void {
+    if (this.monotonicUs() - sentUs > MAX_ROUND_TRIP_US) return
+    this.trust.compare(this.sample(), this.machine.isExact === true ? [] : clocks)
+    this.cached = null
+    this.logProblem()
+  }
+
+  status(): ClockStatus {
+    const sample = this.sample()
+    const { earliestMs, latestMs, observedMs, wrongNodes } = this.trust.observe(sample)
+    const offsetMs = observedMs === null ? 0 : sample.wallMs - sample.monotonicMs - observedMs
+    return { offsetMs, uncertaintyMs: latestMs - earliestMs, wrongNodes }
+  }
+
+  private sample(): ClockSample {
+    return { monotonicMs: Math.floor(this.monotonicUs() / 1000), wallMs: Math.floor(this.machine.wallMs()) }
+  }
+
+  private read(bound: 'earliestMs' | 'latestMs'): number {
+    const sample = this.sample()
+    const offsetMs = this.verdict(sample)[bound]
+    return offsetMs === this.cached?.ownMs ? sample.wallMs : sample.monotonicMs + offsetMs
+  }
+
+  private verdict(sample: ClockSample): Verdict {
+    const { cached } = this
+    const atMs = sample.monotonicMs
+    const ownMs = sample.wallMs - atMs
+    if (cached !== null && atMs - cached.atMs + Math.abs(ownMs - cached.ownMs) < VERDICT_MS) return cached.verdict
+    this.cached = { atMs, ownMs, verdict: this.trust.observe(sample) }
+    return this.cached.verdict
+  }
+
+  private logProblem(): void {
+    const sample = this.sample()
+    const verdict = this.verdict(sample)
+    const problem = describeProblem(verdict)
+    const isRepeatDue = problem !== null && sample.monotonicMs - this.logged.atMs >= LOG_AGAIN_MS
+    if (problem === this.logged.problem && !isRepeatDue) return
+    this.logged = { problem, atMs: sample.monotonicMs }
+    if (problem === null) this.log.info({}, 'the wall clock is trusted again')
+    else this.log[verdict.wrongNodes.includes(this.nodeId) ? 'error' : 'warn']({ ...this.status() }, problem)
+  }
+}
+
+function describeProblem({ earliestMs, latestMs, observedMs, wrongNodes }: Verdict): string | null {
+  const nodes = wrongNodes.join(', ')
+  if (observedMs === null)
+    return `the clocks of nodes ${nodes} differ by more than a minute, and no majority agrees: data expires by the earliest one; synchronize them with NTP`
+  if (wrongNodes.length > 0)
+    return `the clock of node ${nodes} differs from the majority by more than a minute, and is ignored; synchronize it with NTP`
+  if (earliestMs === latestMs) return null
+  return observedMs === latestMs
+    ? 'the broker was down, or its clock was set forward: the skipped time counts for retention after an hour; if the date is wrong, correct it before then'
+    : 'the clock was set back: timestamps continue from the previous time for an hour; if the date is wrong, correct it before then'
+}

@@ -1,0 +1,44 @@
+import type { Clock } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import type { ClockReading, ClusterClocks } from '@millrace/rpc'
+
+/** How long a new controller waits for most brokers to start, and how long the reading of a fenced broker counts. */
+const GRACE_US = 30_000_000
+
+/** Relays the clocks in the brokers' heartbeats to all brokers. The controller's own wall clock is one reading, and affects no other. */
+export class ClockReadings {
+  private readonly clock: Clock
+  private readonly nodeId: number
+  private readonly sinceUs: number
+  /** Brokers of older releases send no reading. */
+  private readonly byBroker = new Map<number, { readonly reading: ClockReading | null; readonly atUs: number }>()
+
+  constructor(clock: Clock, nodeId: number) {
+    this.clock = clock
+    this.nodeId = nodeId
+    this.sinceUs = clock.monotonicUs()
+  }
+
+  record(brokerId: number, reading: ClockReading | null): void {
+    this.byBroker.set(brokerId, { reading, atUs: this.clock.monotonicUs() })
+  }
+
+  report({ brokers }: Pick<ClusterImage, 'brokers'>): ClusterClocks {
+    const { byBroker, clock } = this
+    const nowUs = clock.monotonicUs()
+    const readings: ClockReading[] = []
+    for (const [nodeId, { reading, atUs }] of byBroker) {
+      if (brokers.get(nodeId)?.fenced !== false && nowUs - atUs > GRACE_US) byBroker.delete(nodeId)
+      else if (reading !== null) readings.push(advanced({ ...reading, nodeId }, Math.floor((nowUs - atUs) / 1000)))
+    }
+    if (!byBroker.has(this.nodeId))
+      readings.push({ nodeId: this.nodeId, wallMs: Math.floor(clock.wallMs()), establishedMs: null })
+    const isAnyMissing = [...brokers].some(([id, { fenced }]) => !fenced && !byBroker.has(id))
+    const isStarting = 2 * byBroker.size <= brokers.size && nowUs - this.sinceUs < GRACE_US
+    return { readings, incomplete: isAnyMissing || isStarting }
+  }
+}
+
+function advanced({ nodeId, wallMs, establishedMs }: ClockReading, byMs: number): ClockReading {
+  return { nodeId, wallMs: wallMs + byMs, establishedMs: establishedMs === null ? null : establishedMs + byMs }
+}
