@@ -82,9 +82,9 @@ function unreachable(server: RegistryServer, what: string, timeoutMs: number, er
       fix: 'Check the registry, or raise requestTimeoutMs.',
       cause: error,
     })
-  // `fetch` hides the reason, such as ECONNREFUSED, in the cause.
-  const cause = (error as Error).cause
-  const why = cause === undefined ? reason(error) : ((cause as { code?: string }).code ?? reason(cause))
+  // `fetch` hides the reason, such as ECONNREFUSED, in the cause. `node:https` does not.
+  const cause = (error as Error).cause ?? error
+  const why = (cause as { code?: string }).code ?? reason(cause)
   return new MillraceError('UNREACHABLE', `${what}: cannot reach the schema registry at ${server.base}: ${why}`, {
     retriable: true,
     fix: /cert|verify|altname/i.test(why)
