@@ -58,6 +58,8 @@ resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 
+# An upgrade is refused unless all pods are ready. This disables the check, as `helm upgrade --no-hooks` does for one upgrade.
+skipUpgradeCheck: false
 # How long a node may take to transfer partition leadership and close its logs.
 terminationGracePeriodSeconds: 60
 # How long a node may take to check its logs after a crash.

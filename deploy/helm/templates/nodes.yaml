@@ -8,7 +8,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.nodes }}
-  # The first start needs all nodes at once. Upgrades are still rolling.
+  # The first start needs all nodes at once. Upgrades are still rolling; see upgrade-check.yaml.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
   minReadySeconds: 10
@@ -22,21 +22,7 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ quote . }}
-      {{- end }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+      {{- include "millrace.podSettings" . | trim | nindent 6 }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -45,16 +31,9 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{- include "millrace.selector" . | nindent 20 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         - name: millrace
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "millrace.containerSettings" . | nindent 10 }}
           # The node ID is derived from the pod's ordinal. exec makes the node PID 1, so that it receives SIGTERM.
           command: ["/bin/sh", "-c"]
           args:
@@ -122,10 +101,6 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/millrace }
             - { name: settings, mountPath: /etc/millrace }

@@ -28,7 +28,7 @@ spec:
     {{- end }}
 {{- with .Values.consolePort }}
 ---
-# Console sessions are local to a node, so a browser's requests must stay on one node.
+# Any node forwards a request to the node with its session. Affinity only saves that hop.
 apiVersion: v1
 kind: Service
 metadata:

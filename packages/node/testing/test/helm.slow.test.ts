@@ -1,13 +1,17 @@
 // Renders the chart of deploy/ with Helm, on machines that have it, and starts what the pods would start.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type NodeConfig, readNodeConfig } from '@millrace/server'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { createTestCluster } from '../src/index.ts'
 
 const CHART = fileURLToPath(new URL('../../../../deploy/helm', import.meta.url))
 const CLI = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
@@ -118,6 +122,57 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     expect(argumentsOf(manifests, 2).join(' ')).toBe(
       "server --config /etc/millrace/node-3.properties --override broker.rack=it's a rack --override num.partitions=3 --override console.listener=:8090 --nodes auto",
     )
+  })
+
+  describe('before an upgrade', () => {
+    /** Runs the command of the Job against these HTTP endpoints. No host name resolves. */
+    function check(endpoints: readonly string[]): Promise<{ readonly passed: boolean; readonly output: string }> {
+      const [{ command }] = find(render(), 'Job').spec.template.spec.containers
+      const resolver = join(folder, 'resolver.cjs')
+      writeFileSync(
+        resolver,
+        "require('dns').lookup = (_, __, done) => done(Object.assign(Error(), { code: 'ENOTFOUND' }))",
+      )
+      return new Promise((resolve) => {
+        execFile(process.execPath, ['--require', resolver, ...command.slice(1), ...endpoints], (error, output) =>
+          resolve({ passed: error === null, output }),
+        )
+      })
+    }
+
+    it('runs a Job that asks each pod, and that no Service selects', () => {
+      const args = [0, 1, 2].map((at) => `millrace-${at}.millrace-nodes.default.svc.cluster.local:8080`)
+      const metadata = { labels: { 'app.kubernetes.io/name': 'millrace-check' } }
+      expect(find(render(), 'Job')).toMatchObject({
+        metadata: { annotations: { 'helm.sh/hook': 'pre-upgrade' } },
+        spec: { template: { metadata, spec: { securityContext: { runAsNonRoot: true }, containers: [{ args }] } } },
+      })
+      for (const value of ['nodes=1', 'skipUpgradeCheck=true']) expect(find(render(value), 'Job')).toBeUndefined()
+    })
+
+    it.each([false, true])('refuses while a pod is down (secured: %s)', async (secured) => {
+      await using cluster = await createTestCluster({ nodes: 3, http: true, secured })
+      const pods = cluster.http.map((url) => new URL(url).host)
+      await expect.poll(() => check(pods)).toMatchObject({ passed: true })
+      expect(await check(['pending:8080', ...pods.slice(1)])).toMatchObject({ passed: false })
+      await cluster.stop(1)
+      expect(await check(pods)).toEqual({
+        passed: false,
+        output: expect.stringContaining(`${pods[0]} does not respond`),
+      })
+    })
+
+    it('refuses while a pod is not ready, and says why', async () => {
+      const body = JSON.stringify({ ready: false, reasons: [{ message: 'The disk is full.' }] })
+      await using pod = createServer((_, response) => void response.writeHead(503).end(body)).listen(0, '127.0.0.1')
+      await once(pod, 'listening')
+      const result = await check([`127.0.0.1:${(pod.address() as AddressInfo).port}`])
+      expect(result).toEqual({ passed: false, output: expect.stringContaining('is not ready: The disk is full.') })
+    })
+
+    it('lets a first installation pass', async () => {
+      expect(await check(['a:8080', 'b:8080', 'c:8080'])).toMatchObject({ passed: true })
+    })
   })
 
   describe('for clients outside the Kubernetes cluster', () => {

@@ -1,0 +1,40 @@
+// Exits with 1 unless all pods are ready. Arguments: HOST:PORT of each pod's HTTP endpoint.
+// Uses only Node, so that it works with the image of any release.
+import http from 'node:http'
+import https from 'node:https'
+import { json } from 'node:stream/consumers'
+
+const TIMEOUT_MS = 10_000
+
+const print = (line) => process.stdout.write(`${line}\n`)
+
+function readiness(client, url) {
+  // Like the kubelet's probes, this sends nothing secret and does not verify the certificate.
+  const options = { rejectUnauthorized: false, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }
+  return new Promise((resolve, reject) => {
+    client.get(url, options, (response) => resolve(json(response))).on('error', reject)
+  })
+}
+
+async function check(pod) {
+  try {
+    // The upgrade may be the one that enables TLS, so the chart's values do not say what the running pods use.
+    const { ready, reasons } = await readiness(https, `https://${pod}/readyz`).catch(() =>
+      readiness(http, `http://${pod}/readyz`),
+    )
+    print(ready ? `${pod} is ready.` : `${pod} is not ready: ${reasons.map(({ message }) => message).join(' ')}`)
+    return ready ? 'ready' : 'unready'
+  } catch (error) {
+    print(`${pod} does not respond: ${error.message}`)
+    return error.code === 'ENOTFOUND' ? 'absent' : 'unready'
+  }
+}
+
+const states = await Promise.all(process.argv.slice(1).map(check))
+// Argo CD runs this hook before the first installation, too.
+if (states.every((state) => state === 'absent')) print('No pod is running, so the upgrade stops none.')
+else if (states.some((state) => state !== 'ready')) {
+  print('The upgrade was refused, because it would stop another pod. Repair the pods above, and upgrade again.')
+  print('If this upgrade is the repair, run it with --no-hooks.')
+  process.exitCode = 1
+}
