@@ -78,6 +78,16 @@ export interface Broker {
   readonly inspection: BrokerInspection
 }
 
+/** The streams that `Broker.accept` takes. */
+export const BROKER_PURPOSES: ReadonlySet<Hello['purpose']> = new Set([
+  'replication',
+  'offsets',
+  'requests',
+  'kafka',
+  'kafkaUser',
+  'console',
+])
+
 /** Builds a broker. It does nothing before `start`. */
 export function createBroker(world: World, config: BrokerConfig): Broker {
   return new BrokerNode(world, config)
@@ -125,7 +135,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const streams = new ReplicationStreams(shared)
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
     const requests = new BrokerRequests(world, membership, config.nodeId)
-    const served = new ServedReplicas(replicas, membership, disks.directories)
+    const served = new ServedReplicas({ config, clock: world.clock, slots: replicas, membership, directories })
     const { shareCoordinator, shareStates, sharePartitions } = createShareParts(broker, requests, served)
     const groups = new GroupCoordinator({ ...broker, shareStates, rebalanced: (event) => this.lags.rebalanced(event) })
     this.nodeStreams = new NodeStreams(world, membership)
@@ -237,7 +247,7 @@ class BrokerNode implements Broker, BrokerInspection {
     if (typeof hello.relayTo === 'number')
       return acceptRelay({ world: this.context.world, membership: this.membership }, hello, lane, stream)
     if (hello.purpose === 'requests') return this.requests.accept(hello, stream)
-    if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') return this.nodeStreams.accept(hello, stream)
+    if (['kafka', 'kafkaUser', 'console'].includes(hello.purpose)) return this.nodeStreams.accept(hello, stream)
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)
   }
 

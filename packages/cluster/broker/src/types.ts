@@ -220,6 +220,8 @@ export interface Replicas {
   /** Returns the replica or an error code: 3 unknown partition, 6 not on this broker, 56 offline, 100 unknown topic id. */
   find(topic: string, partition: number): Replica | ErrorCode
   findById(topicId: Uuid, partition: number): Replica | ErrorCode
+  /** Whether this broker leads a new partition and is about to serve it, so that a request should wait instead of failing. */
+  isCreatingLeader(topicId: Uuid, partition: number): boolean
   all(): Iterable<Replica>
   directories(): readonly {
     readonly path: string

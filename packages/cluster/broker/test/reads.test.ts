@@ -140,8 +140,9 @@ describe('a consumer that asks the leader', () => {
     await broker.append('t', batchOf(['a'], 1_000))
     await broker.append('t', batchOf(['b'], 3_000))
     broker.faults.held = []
-    await broker.append('t', batchOf(['c'], 5_000), 1)
     const replica = broker.replica('t')
+    replica.append(batchOf(['c'], 5_000), 0, () => {})
+    await eventually(() => expect(replica.log.endOffset).toBe(3))
     expect(await hit((done) => replica.offsetForTimestamp(2_000, ANY_EPOCH, done))).toMatchObject([
       NONE,
       { offset: 1, timestamp: 3_000 },

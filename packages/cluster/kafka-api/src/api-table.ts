@@ -74,7 +74,7 @@ import {
   createTopicsAccess,
   deleteTopicsAccess,
 } from './access/forwarded.ts'
-import { produce, produceAccess } from './apis/00-produce.ts'
+import { produce, produceAccess, producedPartitions } from './apis/00-produce.ts'
 import { fetch, fetchAccess } from './apis/01-fetch.ts'
 import { listOffsets, listOffsetsAccess } from './apis/02-list-offsets.ts'
 import { metadata, metadataAccess } from './apis/03-metadata.ts'
@@ -141,6 +141,7 @@ import {
 } from './controller/error-responses.ts'
 import { type ErrorResponse, forwardToController } from './controller/forwarding.ts'
 import { groupHeartbeatAccess } from './groups/heartbeats.ts'
+import { awaitingNewPartitions, indexedPartitions } from './cluster/new-partitions.ts'
 import type { Handler } from './services.ts'
 import { shareAccess } from './share/share-response.ts'
 
@@ -161,9 +162,9 @@ export interface ServedApi {
  */
 export const API_TABLE: readonly ServedApi[] = [
   // Versions 0 to 2 are rejected, but librdkafka up to 2.11.0 does not compress unless they are listed (KAFKA-18659).
-  served(ProduceApi, [0, 13], produceAccess, produce),
+  served(ProduceApi, [0, 13], produceAccess, awaitingNewPartitions(producedPartitions, produce)),
   served(FetchApi, [4, 18], fetchAccess, fetch),
-  served(ListOffsetsApi, [1, 11], listOffsetsAccess, listOffsets),
+  served(ListOffsetsApi, [1, 11], listOffsetsAccess, awaitingNewPartitions(indexedPartitions, listOffsets)),
   served(MetadataApi, [0, 13], metadataAccess, metadata),
   served(OffsetCommitApi, [2, 10], offsetCommitAccess, offsetCommit),
   served(OffsetFetchApi, [1, 10], offsetFetchAccess, offsetFetch),
@@ -178,7 +179,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(ApiVersionsApi, [0, 4], everyone, apiVersions),
   forwarded(CreateTopicsApi, [2, 7], createTopicsAccess, createTopicsError),
   forwarded(DeleteTopicsApi, [1, 6], deleteTopicsAccess, deleteTopicsError),
-  served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, deleteRecords),
+  served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, awaitingNewPartitions(indexedPartitions, deleteRecords)),
   served(InitProducerIdApi, [0, 5], initProducerIdAccess, initProducerId),
   served(OffsetForLeaderEpochApi, [2, 4], offsetForLeaderEpochAccess, offsetForLeaderEpoch),
   // Later versions are for brokers, which send them to each other on their own connections.

@@ -136,6 +136,7 @@ export class FakeBroker implements BrokerContext {
       const topic = this.image.topics.get(id)
       return topic === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.replicas.find(topic.name, partition)
     },
+    isCreatingLeader: () => false,
     all: () => this.local.values(),
     directories: () => [
       {

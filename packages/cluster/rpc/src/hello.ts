@@ -40,6 +40,7 @@ export const Purpose = choice('Purpose', [
   'kafka',
   'kafkaUser',
   'http',
+  'console',
 ])
 export type Purpose = TypeOf<typeof Purpose>
 

@@ -55,8 +55,9 @@ export class LeaderAppends {
   }
 
   // oxlint-disable-next-line max-params -- a batch, what the client wants, and the rules for its sequence numbers.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
+  append(batch: Uint8Array, requestedAcks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
     const { replica, services, queue } = this
+    const acks = this.effectiveAcks(requestedAcks)
     const error = this.appendRejection(acks)
     if (error !== ErrorCode.NONE) {
       services.counters.refusedAppends++
@@ -69,6 +70,15 @@ export class LeaderAppends {
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
     queue.stage(batch, acks, callback)
     if (queue.stagedCount === 1) services.pending.addProduced(this)
+  }
+
+  /**
+   * In Kafka, a record that the only in-sync replica has acknowledged is below the high watermark, and programs rely on that.
+   * Here the high watermark waits for the disk, so the acknowledgment waits with it.
+   */
+  private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
+    const { machine } = this.replica
+    return acks === 1 && machine.isr.length === 1 && machine.enoughReplicas ? -1 : acks
   }
 
   /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */

@@ -151,6 +151,7 @@ export class ReplicaSet implements ReplicaOwner {
 
   private add(image: PartitionImage): void {
     const slot: ReplicaSlot = {
+      addedUs: this.services.world.clock.monotonicUs(),
       image,
       phase: 'creating',
       found: null,

@@ -27,6 +27,7 @@ export interface Quarantine {
 
 /** A partition that the metadata assigns to this broker, and the state of its replica. */
 export interface ReplicaSlot {
+  readonly addedUs: number
   image: PartitionImage
   phase: SlotPhase
   found: FoundLog | null

@@ -1,18 +1,33 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { type Clock, ErrorCode, type Uuid } from '@millrace/base'
 import type { TopicImage } from '@millrace/metadata'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
-import type { Replica, Replicas } from '../types.ts'
+import type { BrokerConfig, Replica, Replicas } from '../types.ts'
 import type { BrokerReplica } from './replica.ts'
-import type { ReplicaSlots } from './replica-slots.ts'
+import type { ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
+
+/** How long requests wait for a new log. After that its disk is overloaded or hangs, and the other partitions of the requests must go on. */
+export const CREATION_WAIT_US = 10_000_000
+
+interface ServedReplicasDeps {
+  readonly config: Pick<BrokerConfig, 'nodeId'>
+  readonly clock: Clock
+  readonly slots: ReplicaSlots
+  readonly membership: Membership
+  readonly directories: LogDirectories
+}
 
 /** The replicas of this broker as the handlers of Kafka's protocol see them. */
 export class ServedReplicas implements Replicas {
+  private readonly brokerId: number
+  private readonly clock: Clock
   private readonly slots: ReplicaSlots
   private readonly membership: Membership
   private readonly logDirectories: LogDirectories
 
-  constructor(slots: ReplicaSlots, membership: Membership, directories: LogDirectories) {
+  constructor({ config, clock, slots, membership, directories }: ServedReplicasDeps) {
+    this.brokerId = config.nodeId
+    this.clock = clock
     this.slots = slots
     this.membership = membership
     this.logDirectories = directories
@@ -26,6 +41,18 @@ export class ServedReplicas implements Replicas {
   findById(topicId: Uuid, partition: number): Replica | ErrorCode {
     const image = this.membership.image.topics.get(topicId) ?? null
     return this.findIn(image, partition, ErrorCode.UNKNOWN_TOPIC_ID)
+  }
+
+  isCreatingLeader(topicId: Uuid, partition: number): boolean {
+    const slot = this.slots.get(topicId, partition)
+    if (slot !== undefined && !this.isStarting(slot)) return false
+    // The image can be some turns ahead of the slots.
+    return this.membership.serving() && this.membership.image.partition(topicId, partition)?.leader === this.brokerId
+  }
+
+  private isStarting({ replica, phase, addedUs }: ReplicaSlot): boolean {
+    if (replica !== null || (phase !== 'creating' && phase !== 'serving')) return false
+    return this.clock.monotonicUs() - addedUs < CREATION_WAIT_US
   }
 
   all(): Iterable<BrokerReplica> {

@@ -3,6 +3,7 @@ import type { ProduceRequest, ProduceResponse } from '@millrace/protocol'
 import { isTransactional, leaderEpoch } from '@millrace/records'
 import type { AppendCallback, Replica } from '@millrace/broker'
 import { endpointsOf } from '../cluster/endpoints.ts'
+import type { RequestedTopic } from '../cluster/new-partitions.ts'
 import { Operation } from '@millrace/security'
 import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -28,6 +29,8 @@ const BUMPS_EPOCH_SINCE = 12
 const TOPIC_IDS_SINCE = 13
 /** Nearly all requests complete within this time, and need not determine what they are waiting for. */
 const PROMPT_MS = 50
+/** Kafka ignores the timeout of a request with acks=1, so clients may send any. Here it can wait for a disk. */
+const MIN_ACKS_1_TIMEOUT_MS = 30_000
 /** The approximate memory that a request retains for a partition whose batch is written. */
 const PARTITION_BYTES = 256
 
@@ -39,6 +42,14 @@ const PARTITION_BYTES = 256
  */
 export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services): void {
   new PendingProduce(exchange, request, services).start()
+}
+
+export function producedPartitions({ topicData }: ProduceRequest): readonly RequestedTopic[] {
+  return topicData.map(({ name, topicId, partitionData }) => ({
+    name,
+    topicId,
+    partitions: partitionData.map(({ index }) => index),
+  }))
 }
 
 /**
@@ -83,7 +94,7 @@ class PendingProduce extends Deadline {
     this.services = services
     this.exchange = exchange
     this.acks = request.acks
-    this.timeoutMs = request.timeoutMs
+    this.timeoutMs = Math.max(request.timeoutMs, request.acks === 1 ? MIN_ACKS_1_TIMEOUT_MS : 0)
     this.transactionalId = request.transactionalId
     const byId = exchange.version >= TOPIC_IDS_SINCE
     for (const { name: requestedName, topicId, partitionData } of request.topicData) {
@@ -130,12 +141,11 @@ class PendingProduce extends Deadline {
     this.validated()
   }
 
-  /** Called after {@link PROMPT_MS}, and with acks=all again at the timeout. */
+  /** Called after {@link PROMPT_MS}, and again at the timeout. */
   expire(): void {
     this.exchange.connection.guard(() => {
       if (!this.isLate) this.whenWritten(() => this.waitForFollowers())
       this.isLate = true
-      if (this.acks !== -1) return
       const { broker, wheel } = this.services
       const remainingMs = this.timeoutMs - (broker.world.clock.monotonicUs() - this.appendedUs) / 1000
       if (remainingMs > 0) return wheel.add(this, remainingMs)
@@ -194,7 +204,7 @@ class PendingProduce extends Deadline {
     }
     if (acks !== 0) {
       this.appendedUs = this.services.broker.world.clock.monotonicUs()
-      this.services.wheel.add(this, acks === 1 ? PROMPT_MS : Math.min(PROMPT_MS, Math.max(0, this.timeoutMs)))
+      this.services.wheel.add(this, Math.min(PROMPT_MS, this.timeoutMs))
       this.exchange.onDisconnect = () => this.cancel()
     }
     this.countDown()

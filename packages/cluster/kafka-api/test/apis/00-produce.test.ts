@@ -24,6 +24,17 @@ describe('Produce', () => {
     },
   )
 
+  test('with acks=1 times out after 30 s at the earliest if the disk hangs', () => {
+    const { world, broker, connect } = harness()
+    for (const replica of broker.topic('t')) replica.append = () => {}
+    const client = connect()
+    client.send(ProduceApi, 9, produceRequest('t', batch(['a']), { acks: 1, timeoutMs: 0 }))
+    world.time.pass(29_000)
+    expect(client.receive()).toEqual([])
+    world.time.pass(2_000)
+    expect(producedPartition(client.receive()[0]?.value as ProduceResponse).errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
+  })
+
   test('does not copy the batch', () => {
     const { broker, connect } = harness()
     const [replica] = broker.topic('t')
@@ -229,7 +240,7 @@ describe('Produce', () => {
     const client = connect()
     const topic = when === 'before the append' ? 'nowhere' : 't'
     client.send(ProduceApi, 9, produceRequest(topic, batch(['a']), { acks: 0 }))
-    world.time.turn()
+    world.time.pass(5)
     expect(client.end.receivedBytes).toBe(0)
     expect(client.end.closedByServer).toBe(true)
   })

@@ -1,0 +1,89 @@
+import { ErrorCode, topicNameProblem, type Uuid } from '@millrace/base'
+import { CREATION_WAIT_US } from '@millrace/broker'
+import type { TopicImage } from '@millrace/metadata'
+import type { Exchange } from '../connections/exchange.ts'
+import type { Handler, Services } from '../services.ts'
+
+const FIRST_POLL_US = 1_000
+const MAX_POLL_US = 32_000
+
+/** The partitions of one topic that a request names. */
+export interface RequestedTopic {
+  /** Empty if the request names the topic by its ID. */
+  readonly name: string
+  readonly topicId?: Uuid
+  readonly partitions: readonly number[]
+}
+
+/**
+ * Makes a partition usable as soon as its creation is acknowledged, because some clients do not retry. Its leader may not
+ * have received that metadata yet, or may still be creating the log. The request then waits, and so do the later ones of its
+ * connection. When the wait times out, the handler responds with the usual retriable error.
+ */
+export function awaitingNewPartitions<Request extends { readonly timeoutMs: number }, Response>(
+  listTopics: (request: Request) => readonly RequestedTopic[],
+  handle: Handler<Request, Response>,
+): Handler<Request, Response> {
+  return (exchange, request, services) => {
+    const topics = listTopics(request)
+    const hasUnknown = topics.some((topic) => isUnknown(topic, exchange, services))
+    const isCreating = (): boolean => topics.some((topic) => isBeingCreated(topic, exchange, services))
+    if (!hasUnknown && !isCreating()) return handle(exchange, request, services)
+
+    const { clock, timers } = services.broker.world
+    const timeoutUs = request.timeoutMs > 0 ? request.timeoutMs * 1000 : Infinity
+    const deadlineUs = clock.monotonicUs() + Math.min(timeoutUs, CREATION_WAIT_US)
+    const release = exchange.hold()
+    // The request continues if its client disconnects, as a producer with acks=0 does.
+    exchange.isWorking = true
+    const poll = (delayUs: number): void => {
+      if (exchange.finished) return
+      if (isCreating() && clock.monotonicUs() < deadlineUs)
+        return void timers.after(delayUs, () => poll(Math.min(2 * delayUs, MAX_POLL_US)))
+      exchange.isWorking = false
+      release()
+      exchange.connection.guard(() => handle(exchange, request, services))
+    }
+    if (hasUnknown) services.metadataRefresh.refresh(() => poll(FIRST_POLL_US))
+    else poll(FIRST_POLL_US)
+  }
+}
+
+/** Whether newer metadata may have a partition that this broker does not know. */
+function isUnknown(requested: RequestedTopic, exchange: Exchange, services: Services): boolean {
+  const topic = findTopic(requested, services)
+  if (requested.partitions.every((partition) => partition < (topic?.partitions.length ?? 0))) return false
+  const name = topic?.name ?? requested.name
+  return name === '' || (topicNameProblem(name) === null && isAuthorized(name, exchange))
+}
+
+function isBeingCreated(requested: RequestedTopic, exchange: Exchange, services: Services): boolean {
+  const topic = findTopic(requested, services)
+  if (topic === null) return false
+  const { replicas } = services.broker
+  return (
+    requested.partitions.some((one) => replicas.isCreatingLeader(topic.id, one)) && isAuthorized(topic.name, exchange)
+  )
+}
+
+function findTopic({ name, topicId }: RequestedTopic, { broker: { image } }: Services): TopicImage | null {
+  return name === '' && topicId !== undefined ? (image.topics.get(topicId) ?? null) : image.topicByName(name)
+}
+
+/** A wait would reveal whether a denied topic exists. */
+function isAuthorized(topic: string, exchange: Exchange): boolean {
+  return (exchange.topicError?.(topic) ?? ErrorCode.NONE) === ErrorCode.NONE
+}
+
+/** For requests whose partitions have a `partitionIndex`. */
+export function indexedPartitions(request: {
+  readonly topics: readonly {
+    readonly name: string
+    readonly partitions: readonly { readonly partitionIndex: number }[]
+  }[]
+}): readonly RequestedTopic[] {
+  return request.topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map((one) => one.partitionIndex),
+  }))
+}
