@@ -11,7 +11,7 @@ import {
   type Uuid,
   type World,
 } from '@millrace/base'
-import { type Broker, createBroker } from '@millrace/broker'
+import { type Broker, BROKER_PURPOSES, createBroker } from '@millrace/broker'
 import { type Controller, createController, createQuorum } from '@millrace/controller'
 import { type ChangeRecord, type KafkaListener, KafkaServer, AuthenticationFailures } from '@millrace/kafka-api'
 import type { Client } from '@millrace/client'
@@ -36,8 +36,6 @@ import type { NodeConfig } from './node-config.ts'
 import { NodeServices } from './node-services.ts'
 import type { ListenerProtection } from './security/node-security.ts'
 import { openProtection, type ProtectionParts, withPeerSecurity } from './security/protections.ts'
-
-const TO_BROKERS: ReadonlySet<Hello['purpose']> = new Set(['replication', 'offsets', 'requests', 'kafka', 'kafkaUser'])
 
 /** A running node. */
 export interface Node {
@@ -303,7 +301,7 @@ class RunningNode implements Node {
     }
     if (hello.purpose === 'http') return this.nodeHttp.accept(hello, stream, this.clusterId ?? '')
     if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') this.serveNodes(hello.purpose)
-    if (TO_BROKERS.has(hello.purpose))
+    if (BROKER_PURPOSES.has(hello.purpose))
       return this.broker?.accept(hello, lane, stream) ?? { refused: 'this node is not a broker' }
     return this.controller?.accept(hello, lane, stream) ?? { refused: 'this node is not a controller' }
   }

@@ -2,3 +2,4 @@ export type { ConsoleCluster, ConsoleLogin, Entered, Entrance, UserRegistry } fr
 export { startConsole } from './server/start.ts'
 export type { Console, ConsoleOptions } from './server/start.ts'
 export { PAGES } from './pages/pages.ts'
+export type { ConsolePeers } from './server/forwarding.ts'

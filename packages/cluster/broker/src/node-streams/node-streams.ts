@@ -30,6 +30,9 @@ export class NodeStreams implements ByteStreams {
   readonly ofUsers: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, which need no `http.listener` for it. */
   readonly http: NodeConnector
+  /** Connects the consoles of nodes to each other. */
+  readonly console: NodeConnector
+  readonly consoleListener: NodeStreamListener
   private readonly ofNodes: NodeStreamListener
   private readonly world: World
   private readonly membership: Membership
@@ -40,6 +43,8 @@ export class NodeStreams implements ByteStreams {
     this.ofNodes = new NodeStreamListener(world.timers)
     this.ofUsers = new NodeStreamListener(world.timers)
     this.http = { connect: (to, handler) => this.open({ to, purpose: 'http' }, handler) }
+    this.console = { connect: (to, handler) => this.open({ to, purpose: 'console' }, handler) }
+    this.consoleListener = new NodeStreamListener(world.timers)
   }
 
   /** There is one listener, at the address for other nodes. */
@@ -66,7 +71,8 @@ export class NodeStreams implements ByteStreams {
     const own = this.membership.replicationHello()
     if (own === null) return { refused: 'this broker does not serve clients now' }
     const { user, purpose, nodeId } = hello
-    if (purpose !== 'kafkaUser') return this.ofNodes.accept({ hello, frames, remote: this.remoteOf(nodeId) }, own)
+    const listener = purpose === 'console' ? this.consoleListener : this.ofNodes
+    if (purpose !== 'kafkaUser') return listener.accept({ hello, frames, remote: this.remoteOf(nodeId) }, own)
     if (user === null) return { refused: 'the connection is for a user, but names none' }
     const remote = addressText({ host: user.host, port: 0 })
     return this.ofUsers.accept({ hello, frames, remote, user: user.name }, own)

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { request as send } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { type Address, type ByteHandler, MillraceError } from '@millrace/base'
@@ -45,9 +46,22 @@ export async function readFrom(streams: NodeConnector, to: Address, path: string
   }
 }
 
+/** Resolves once the other node has accepted the connection, and with null if it refuses or does not respond in time. */
+export async function tryConnect(streams: NodeConnector, to: Address, timeoutMs: number): Promise<StreamSocket | null> {
+  // Whoever uses the socket gets its later errors.
+  const socket = connect(streams, to).on('error', () => {})
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(timeoutMs) })
+    return socket
+  } catch {
+    socket.destroy()
+    return null
+  }
+}
+
 function connect(streams: NodeConnector, to: Address): StreamSocket {
   const handler: ByteHandler = {
-    opened: () => {},
+    opened: () => void socket.emit('connect'),
     data: (chunk) => socket.handler.data(chunk),
     drained: () => {},
     closed: (why) => void socket.destroy(new Error(why)),

@@ -1,9 +1,10 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Address, addressText, type Logger, type World } from '@millrace/base'
-import { type Console, startConsole } from '@millrace/console'
+import { type Console, type ConsolePeers, startConsole } from '@millrace/console'
 import { ClusterWatch } from '@millrace/diagnostics'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { tryConnect } from '../cluster/node-request.ts'
 import { HttpConnections, type HttpLimits } from '../http/connections.ts'
 import { StreamServer } from '../http/stream-server.ts'
 import type { StreamSocket } from '../http/stream-socket.ts'
@@ -16,6 +17,8 @@ import { openSchemas, type OwnSchemas } from './own-schemas.ts'
 const LIMITS: HttpLimits = { connections: 600, answers: 100 }
 /** A page that waits for the cluster must not block shutdown. */
 const SHUTDOWN_GRACE_MS = 1_000
+/** After this time a browser whose session is on an unreachable node starts a new one. */
+const PEER_TIMEOUT_MS = 3_000
 
 /** The console of a node. It uses the cluster over the connections between nodes, with the permissions of the authenticated user. */
 export class NodeConsole implements NodeService {
@@ -32,8 +35,8 @@ export class NodeConsole implements NodeService {
     const { log } = world
     try {
       const cluster = clusterFor(inside, own)
-      const place = { ...at, cluster, watch: new ClusterWatch(cluster), log }
-      const console = await startConsole({ ...place, serve: (...to) => serve(world, inside, ...to) })
+      const options = { ...at, cluster, peers: consolePeers(inside), watch: new ClusterWatch(cluster), log }
+      const console = await startConsole({ ...options, serve: (...to) => serve(world, inside, ...to) })
       log.info({ url: console.url }, 'console ready')
       return new NodeConsole({ console, schemas: own, log })
     } catch (error) {
@@ -51,10 +54,20 @@ export class NodeConsole implements NodeService {
   }
 }
 
-/** Serves on the streams of the node, which use the TLS settings of its Kafka listener. */
+function consolePeers({ broker: { context, nodeStreams } }: NodeCluster): ConsolePeers {
+  return {
+    nodeId: context.config.nodeId,
+    connect: async (nodeId) => {
+      const address = nodeStreams.addressOf(nodeId)
+      return address === null ? null : tryConnect(nodeStreams.console, address, PEER_TIMEOUT_MS)
+    },
+  }
+}
+
+/** Serves browsers on the streams of the node, which use the TLS settings of its Kafka listener, and the requests that other nodes forward. */
 async function serve(
   world: World,
-  { protection, security: { streams } }: NodeCluster,
+  { broker, protection, security: { streams } }: NodeCluster,
   server: Server,
   at: Address,
 ): Promise<{ readonly url: string; close(): Promise<void> }> {
@@ -68,6 +81,12 @@ async function serve(
   })
   const listener = new StreamServer({ streams, server, connections })
   const bound = await promised<Address>((done) => listener.listen(at, done))
+  const forwarded = new StreamServer({ streams: broker.nodeStreams.consoleListener, server, connections })
+  await promised<Address>((done) => forwarded.listen(at, done))
+  const close = async (): Promise<void> => {
+    await forwarded.close()
+    await listener.close()
+  }
   const scheme = protection.tls === null ? 'http' : 'https'
-  return { url: `${scheme}://${addressText(bound)}`, close: () => listener.close() }
+  return { url: `${scheme}://${addressText(bound)}`, close }
 }

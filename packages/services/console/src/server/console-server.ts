@@ -14,6 +14,7 @@ import type { Sessions } from '../visitors/sessions.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 import { Assets } from './assets.ts'
 import { secretIn } from './cookies.ts'
+import { addForwarding, type ConsolePeers } from './forwarding.ts'
 import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
 import { problemOf, waitingView } from './problems.ts'
@@ -38,6 +39,7 @@ export interface ConsoleParts {
   readonly watch: ClusterView
   readonly programs: ProgramWatches
   readonly sessions: Sessions
+  readonly peers?: ConsolePeers | undefined
   readonly log: Logger
 }
 
@@ -52,7 +54,9 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
   server.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_, body, done) =>
     done(null, Object.fromEntries(new URLSearchParams(body.toString()))),
   )
-  protect(server, parts.sessions)
+  const { sessions, peers } = parts
+  protect(server, sessions)
+  if (peers !== undefined) addForwarding(server, peers, sessions)
   const answers = new PageResponder(parts)
   server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
   server.setNotFoundHandler(async ({ url }) => {
@@ -61,7 +65,7 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
   // The plugin compresses only for routes that are added after it has loaded.
   void server.register(compress, COMPRESSION).after(() => {
     answers.assets.serve(server)
-    if (parts.sessions.hasLogin) addLogin(server, parts.sessions, answers.assets)
+    if (sessions.hasLogin) addLogin(server, { sessions, assets: answers.assets, nodeId: peers?.nodeId })
     for (const page of PAGES) server.get(page.path, (request, reply) => answers.page(page, request, reply))
     for (const change of CHANGES) server.post(change.path, (request, reply) => answers.change(change, request, reply))
   })

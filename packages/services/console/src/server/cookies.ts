@@ -1,12 +1,28 @@
 import type { FastifyRequest } from 'fastify'
 
-/** The cookie holds the session secret. Scripts cannot read it, and browsers do not send it with cross-site requests. */
+/** The cookie holds the session secret, and on a node also `.NODE_ID`. Scripts cannot read it, and browsers do not send it with cross-site requests. */
 const NAME = 'millrace-console'
 const ATTRIBUTES = 'Path=/; HttpOnly; SameSite=Strict'
 
 type Asked = Pick<FastifyRequest, 'headers' | 'protocol' | 'socket'>
 
+interface SessionCookie {
+  readonly secret: string
+  /** The node that has the session; undefined for a standalone console. */
+  readonly nodeId: number | undefined
+}
+
 export function secretIn(request: Asked): string | undefined {
+  return valueIn(request)?.split('.')[0]
+}
+
+/** The node that has the session of this request; null if the cookie names none. */
+export function nodeIn(request: Asked): number | null {
+  const id = /\.(\d{1,10})$/.exec(valueIn(request) ?? '')?.[1]
+  return id === undefined ? null : Number(id)
+}
+
+function valueIn(request: Asked): string | undefined {
   const name = nameFor(request)
   return (request.headers.cookie ?? '')
     .split(';')
@@ -15,8 +31,9 @@ export function secretIn(request: Asked): string | undefined {
 }
 
 /** Over HTTPS the cookie must never go over anything else. */
-export function cookieWith(secret: string, request: Asked): string {
-  return `${nameFor(request)}=${secret}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
+export function cookieWith({ secret, nodeId }: SessionCookie, request: Asked): string {
+  const value = nodeId === undefined ? secret : `${secret}.${nodeId}`
+  return `${nameFor(request)}=${value}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
 }
 
 export function clearedCookie(request: Asked): string {

@@ -24,8 +24,14 @@ export function loginUrl(to: string, { isChange = false } = {}): string {
   return addressOf(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
 }
 
+interface LoginDeps {
+  readonly sessions: Sessions
+  readonly assets: Assets
+  readonly nodeId: number | undefined
+}
+
 /** The login routes. Users authenticate with their cluster credentials. */
-export function addLogin(server: FastifyInstance, sessions: Sessions, assets: Assets): void {
+export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: LoginDeps): void {
   const page = async (form: LoginForm, refusal: string | null): Promise<string> =>
     documentOf('Log in', loginForm(form, refusal), {
       style: assets.style,
@@ -44,7 +50,7 @@ export function addLogin(server: FastifyInstance, sessions: Sessions, assets: As
         .code(401)
         .type('text/html; charset=utf-8')
         .send(await page({ user, to }, entered.refusal))
-    return reply.header('set-cookie', cookieWith(entered.secret, request)).redirect(ownUrl(to), 303)
+    return reply.header('set-cookie', cookieWith({ secret: entered.secret, nodeId }, request)).redirect(ownUrl(to), 303)
   })
   server.post('/logout', async (request, reply) => {
     await sessions.leave(secretIn(request))

@@ -7,6 +7,7 @@ import { Topologies } from '../connect/topologies.ts'
 import { startCounting } from '../pages/clients/traffic.ts'
 import { Sessions } from '../visitors/sessions.ts'
 import { createConsoleServer } from './console-server.ts'
+import type { ConsolePeers } from './forwarding.ts'
 
 export interface ConsoleOptions {
   readonly cluster: ConsoleCluster
@@ -21,6 +22,8 @@ export interface ConsoleOptions {
    * that the workers advertise, if the console can reach them.
    */
   readonly connectUrls?: readonly string[]
+  /** For the console of a node. */
+  readonly peers?: ConsolePeers
   readonly log: Logger
   readonly host: string
   /** 0 takes any free one. */
@@ -55,6 +58,7 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
     watch,
     programs: { connect, topologies: new Topologies() },
     sessions,
+    peers: options.peers,
     log,
   })
   let bound: Served | null = null

@@ -1,0 +1,56 @@
+import { type IncomingMessage, request as send } from 'node:http'
+import type { Duplex } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { Refusal } from '../pages/page.ts'
+import type { Sessions } from '../visitors/sessions.ts'
+import { cookieWith, nodeIn } from './cookies.ts'
+
+/** The consoles of the other nodes of a cluster. */
+export interface ConsolePeers {
+  /** The node of this console. */
+  readonly nodeId: number
+  /** Resolves with a connection to the console of a node, or with null if it has none or is unreachable. */
+  connect(nodeId: number): Promise<Duplex | null>
+}
+
+/** Prevents loops. */
+const FORWARDED = 'millrace-forwarded'
+
+/**
+ * Lets consoles run behind a load balancer without affinity. A browser's session, searches and other jobs live on one node,
+ * which its cookie names, and the other nodes forward its requests there. If that node is gone, the browser starts anew here.
+ */
+export function addForwarding(server: FastifyInstance, peers: ConsolePeers, { hasLogin }: Sessions): void {
+  server.addHook('onRequest', async (request, reply) => {
+    const owner = nodeIn(request)
+    // Authentication needs the address and the certificate of the browser's own connection.
+    const isLogin = request.routeOptions.url === '/login'
+    if (owner === peers.nodeId || isLogin || FORWARDED in request.headers) return
+    const socket = owner === null ? null : await peers.connect(owner)
+    if (socket !== null) await forward(request, reply, socket).finally(() => socket.destroy())
+    else if (!hasLogin) reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
+  })
+}
+
+async function forward({ raw, method, url: path }: FastifyRequest, reply: FastifyReply, socket: Duplex): Promise<void> {
+  if (raw.socket.destroyed) return void reply.hijack()
+  reply.raw.once('close', () => socket.destroy())
+  const headers = { ...raw.headers, connection: 'keep-alive', [FORWARDED]: '1' }
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const forwarded = send({ method, path, headers, createConnection: () => socket }, resolve)
+    raw.pipe(forwarded.on('error', () => reject(connectionLost())))
+  })
+  const { connection: _, 'transfer-encoding': __, ...endToEnd } = response.headers
+  reply.hijack().raw.writeHead(response.statusCode ?? 502, endToEnd)
+  // A failure closes the browser's connection, which is the only way left to report it.
+  await pipeline(response, reply.raw).catch(() => undefined)
+}
+
+function connectionLost(): Refusal {
+  return new Refusal(
+    502,
+    'The connection to the node with your session was lost.',
+    'Reload the page. If you submitted a change, check whether it was made.',
+  )
+}
