@@ -1,3 +1,4 @@
+import { ErrorCode } from '@millrace/base'
 import { nameOf, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex } from './history-index.ts'
@@ -8,12 +9,22 @@ interface GroupPartition {
   readonly claims: Operation[]
   readonly commits: Operation[]
   readonly committed: Operation[]
+  readonly resets: readonly Reset[]
+}
+
+/** A consumer got OFFSET_OUT_OF_RANGE at the offset `from`, and continued at the log start `to`. */
+interface Reset {
+  readonly client: string
+  readonly from: number
+  readonly to: number
+  readonly atUs: number
 }
 
 /** Compares the responses of group coordinators: who owns a partition, and which offset is committed. */
 export function checkGroups(index: HistoryIndex, history: readonly Operation[], findings: Findings): void {
   const partitions = new Map<string, GroupPartition>()
   const owners = new Map<string, Operation>()
+  const resets = findResets(history)
   for (const operation of history) {
     const { kind, group } = operation
     if (group === undefined) continue
@@ -23,7 +34,10 @@ export function checkGroups(index: HistoryIndex, history: readonly Operation[], 
     }
     const name = `${nameOf(operation)} of group ${group}`
     let known = partitions.get(name)
-    if (known === undefined) partitions.set(name, (known = { name, claims: [], commits: [], committed: [] }))
+    if (known === undefined) {
+      known = { name, claims: [], commits: [], committed: [], resets: resets.get(nameOf(operation)) ?? [] }
+      partitions.set(name, known)
+    }
     if (kind === 'claim') {
       checkOwner(owners, operation, { name, findings })
       known.claims.push(operation)
@@ -35,6 +49,26 @@ export function checkGroups(index: HistoryIndex, history: readonly Operation[], 
     checkFenced(partition, findings)
     checkEnds(index, partition, findings)
   }
+}
+
+/** The offset resets of all consumers, by partition. */
+function findResets(history: readonly Operation[]): ReadonlyMap<string, readonly Reset[]> {
+  const resets = new Map<string, Reset[]>()
+  const rejectedOffsets = new Map<string, number>()
+  for (const operation of history) {
+    const { kind, client, error, asked, answer: to = -1, endedUs: atUs } = operation
+    const isRejected = kind === 'poll' && error === ErrorCode.OFFSET_OUT_OF_RANGE
+    if (!isRejected && (asked !== 'earliest' || to < 0)) continue
+    const name = nameOf(operation)
+    const key = `${client} ${name}`
+    const from = rejectedOffsets.get(key)
+    if (isRejected) rejectedOffsets.set(key, offsetOf(operation))
+    else if (from !== undefined) {
+      rejectedOffsets.delete(key)
+      resets.set(name, [...(resets.get(name) ?? []), { client, from, to, atUs }])
+    }
+  }
+  return resets
 }
 
 /** In one generation a partition has only one owner. */
@@ -58,16 +92,17 @@ function checkOwner(
 
 /**
  * A committed offset must be returned from then on, or a later one. A new owner of a partition continues at the committed offset, and the former owner
- * commits no more, so committed offsets only increase.
+ * commits no more, so committed offsets only increase, except as `cameLate` and `followsReset` describe.
  */
-function checkCommitted({ name, commits, committed }: Omit<GroupPartition, 'claims'>, findings: Findings): void {
+function checkCommitted(partition: GroupPartition, findings: Findings): void {
+  const { name, commits, committed } = partition
   const certain = [...commits.filter(isDone), ...committed]
   const unknown = commits.filter(mayComeLate)
   const floor = new Floor(certain)
   for (const next of certain.toSorted((a, b) => a.invokedUs - b.invokedUs)) {
     const last = floor.before(next.invokedUs)
     if (last === null || offsetOf(next) >= offsetOf(last)) continue
-    if (unknown.some((late) => cameLate(late, last, next))) floor.forget()
+    if (unknown.some((late) => cameLate(late, last, next)) || followsReset(partition, last, next)) floor.forget()
     else
       findings.add(
         next.kind === 'commit' ? 'commit-moved-back' : offsetOf(next) === -1 ? 'commit-forgotten' : 'commit-lost',
@@ -76,7 +111,7 @@ function checkCommitted({ name, commits, committed }: Omit<GroupPartition, 'clai
         next,
       )
   }
-  checkPhantoms({ name, commits, committed }, findings)
+  checkPhantoms(partition, findings)
 }
 
 /** When a partition has a new owner, the former one must not commit any more. Its generation or member epoch is stale. */
@@ -117,7 +152,7 @@ function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupParti
 }
 
 /** OffsetFetch must not return an offset that nobody committed before. */
-function checkPhantoms({ name, commits, committed }: Omit<GroupPartition, 'claims'>, findings: Findings): void {
+function checkPhantoms({ name, commits, committed }: GroupPartition, findings: Findings): void {
   const firstUs = new Map<number, number>()
   for (const commit of commits) {
     const offset = offsetOf(commit)
@@ -145,6 +180,19 @@ function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
 function cameLate(late: Operation, last: Operation, told: Operation): boolean {
   const stood = (late.generation ?? -1) >= (last.generation ?? -1)
   return told.kind === 'committed' && stood && offsetOf(late) === offsetOf(told) && late.invokedUs <= told.endedUs
+}
+
+/**
+ * A leader hides deleted records before its followers know of the deletion, as in Kafka. If it fails then, the next leader has a lower log
+ * start, and a consumer that resets its offset moves back. This explains its commits up to the first one that succeeds.
+ */
+function followsReset({ commits, resets }: GroupPartition, last: Operation, next: Operation): boolean {
+  return resets.some(({ client, from, to, atUs }) => {
+    if (offsetOf(last) > from || offsetOf(next) < to) return false
+    const since = commits.filter(({ invokedUs }) => invokedUs >= atUs && invokedUs <= next.endedUs)
+    if (since.some((commit) => isDone(commit) && commit.endedUs < next.invokedUs)) return false
+    return since.some((commit) => commit.client === client && offsetOf(commit) === offsetOf(next))
+  })
 }
 
 function isDone({ outcome }: Operation): boolean {

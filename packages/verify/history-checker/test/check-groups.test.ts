@@ -1,3 +1,4 @@
+import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { checkHistory } from '../src/check-history.ts'
 import type { Operation } from '../src/operation.ts'
@@ -66,6 +67,24 @@ describe('the committed offset of a group', () => {
     expect(broken(given, commit(5, { generation: 2 }), committed(3))).toEqual(['commit-lost'])
     expect(broken(given, commit(5), committed(4))).toContain('commit-lost')
     expect(broken(given, commit(5), commit(3, { invokedUs: 250, endedUs: 260 }))).toEqual(['commit-moved-back'])
+  })
+
+  it('may go back once if the member resets its offset after a leader has failed during a deletion', () => {
+    const at = (invokedUs: number) => ({ invokedUs, endedUs: invokedUs + 10 })
+    const deletion: Operation = { ...BASE, kind: 'admin', asked: 'delete-records', from: 29, outcome: 'info' }
+    const error = ErrorCode.OFFSET_OUT_OF_RANGE
+    const rejected: Operation = { ...BASE, ...at(210), kind: 'poll', from: 26, outcome: 'fail', error }
+    const lookup: Operation = { ...BASE, ...at(230), kind: 'lookup', asked: 'earliest', answer: 17 }
+    const reset = [commit(26), deletion, rejected, lookup]
+    const lower = commit(21, at(250))
+    expect(broken(...reset, lower, committed(21))).toEqual([])
+    expect(broken(...reset, { ...lower, outcome: 'info' }, committed(21))).toEqual([])
+    expect(broken(commit(26), deletion, lookup, lower)).toEqual(['commit-moved-back'])
+    expect(broken(...reset, commit(16, at(250)))).toEqual(['commit-moved-back'])
+    expect(broken(...reset, { ...lower, client: 'member-2' })).toEqual(['commit-moved-back'])
+    expect(broken(...reset, lower, commit(20, at(270)))).toEqual(['commit-moved-back'])
+    expect(broken(...reset, lower, commit(25, at(270)), committed(21))).toEqual(['commit-lost'])
+    expect(broken(commit(21, at(0)), ...reset, committed(21))).toEqual(['commit-lost'])
   })
 
   it('was committed by a member', () => {
