@@ -46,7 +46,7 @@ export interface Controller {
   /** The committed metadata on this node. Read-only. */
   readonly image: ClusterImage
   readonly status: QuorumStatus
-  /** All intended voters according to the metadata log; empty as long as the static configuration of the nodes applies. */
+  /** All intended voters according to the metadata log; empty if it does not list them yet. */
   readonly controllers: readonly VoterAddress[]
   /** The state of this node's Raft machine, for checks; null before the node belongs to a cluster. */
   readonly raft: RaftView | null
@@ -146,7 +146,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   private versionProblem({ version }: Hello): ControllerFrame | null {
-    if (version < CONTROLLERS_LEARNED_SINCE && this.quorum.controllers.length > 0) return OUTDATED
+    if (version < CONTROLLERS_LEARNED_SINCE && this.quorum.hasChangedVoters) return OUTDATED
     return unreadableRefusal(this.state.image, version)
   }
 

@@ -21,6 +21,7 @@ export class FakeQuorum implements Quorum {
   confirms = true
   readonly raft = null
   readonly controllers = []
+  readonly hasChangedVoters = false
   readonly currentControllers = []
   /** Connected controllers of an older release. */
   outdated: readonly number[] = []

@@ -68,8 +68,8 @@ export interface VoterAddress {
 export interface VoterSet {
   readonly voters: readonly VoterId[]
   /**
-   * The addresses of all intended voters. A node without a voter has lost its disk and is rejoining. Empty as
-   * long as the static configuration of the nodes defines the voters. The machine only stores them.
+   * The addresses of all intended voters. A node without a voter has lost its disk and is rejoining. Empty
+   * until a leader has recorded them. The machine only stores them.
    */
   readonly addresses: readonly VoterAddress[]
 }

@@ -249,7 +249,7 @@ export const ControllerFrame = frame('ControllerFrame', {
       fenced: field(3, bool),
       mayShutDown: field(4, bool),
       committedIndex: field(5, sint64),
-      /** The current controllers. Empty if they are configured statically. */
+      /** The current controllers. Empty if the metadata log does not list them. */
       controllers: repeated(6, ControllerAddress),
       /** Null from older releases. */
       clocks: optional(15, ClusterClocks),

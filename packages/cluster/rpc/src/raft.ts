@@ -13,7 +13,7 @@ export const RaftVoter = proto('RaftVoter', { id: field(1, int32), directoryId: 
 export const RaftVoters = proto('RaftVoters', {
   voters: repeated(1, RaftVoter),
   clusterId: field(2, string),
-  /** The target voter set. Empty until an operator changes the voters of a running cluster. */
+  /** The target voter set. Empty until a leader has recorded it. */
   addresses: repeated(3, ControllerAddress),
 })
 

@@ -110,7 +110,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'controller.quorum.voters': [
     list,
     '',
-    'The initial voters of the controller quorum, as a comma-separated list of id@host:port. Once controllers have been added or removed, the voter set stored in the cluster takes precedence.',
+    'The initial voters of the controller quorum, as a comma-separated list of id@host:port. In an existing cluster it serves for the first contact, and the metadata log defines the voters and their addresses.',
   ],
   'default.replication.factor': [
     int({ min: 1 }),

@@ -24,14 +24,15 @@ export interface KnownControllersConfig {
 const NAME = 'controllers.json'
 
 /**
- * The addresses at which this broker looks for the active controller. At first they come from its configuration. Once the controllers of a
- * running cluster were changed, the active one sends the new list, and the broker keeps it in a file of each log directory for its next
- * start. The configured addresses are still tried.
+ * The addresses at which this broker looks for the active controller. The settings serve for the first contact. The active controller
+ * then sends the list from the metadata log. If the settings differ from it, the broker keeps a copy in each log directory for its next start.
  */
 export class KnownControllers {
   private readonly disk: Disk
   private readonly log: Logger
   private readonly config: KnownControllersConfig
+  /** From the settings. Those of current controllers stay, because their advertised names may not resolve here. */
+  private configured: readonly KnownController[]
   /** From the active controller. */
   private learned: readonly KnownController[] = []
   /** From the controller that responded last. It may be a former one with an old list, so this one only adds to the others. */
@@ -47,6 +48,7 @@ export class KnownControllers {
     this.disk = disk
     this.log = log
     this.config = config
+    this.configured = config.controllers
   }
 
   /** Reads what an earlier process of this broker has learned. */
@@ -64,8 +66,7 @@ export class KnownControllers {
   }
 
   get all(): readonly KnownController[] {
-    const { named, learned, config } = this
-    const configured = config.controllers
+    const { named, learned, configured } = this
     const known = learned.length > 0 ? [...named, ...learned, ...configured] : [...configured, ...named]
     const byAddress = new Map<string, KnownController>()
     for (const one of known) {
@@ -100,14 +101,16 @@ export class KnownControllers {
     this.named = controllers.map(knownAt)
   }
 
-  /** Records the list from the active controller. It is empty if the quorum is configured statically. */
+  /** Records the list from the active controller. It is empty if the metadata log has none. */
   learn(controllers: readonly ControllerAddress[]): void {
     if (controllers.length === 0) return
+    this.learned = controllers.map(knownAt)
+    this.named = []
+    this.configured = this.config.controllers.filter(({ id }) => id === -1 || controllers.some((one) => one.id === id))
+    if (this.writing || (this.stored === '' && listText(this.learned) === listText(this.config.controllers))) return
     const text = JSON.stringify(controllers)
-    if (this.writing) return
     const isNew = text !== this.stored
     if (isNew) {
-      this.learned = controllers.map(knownAt)
       this.stored = text
       this.outdated = this.paths
     }
@@ -154,6 +157,13 @@ export function readControllers(
     if (controllers === null) readControllers(disk, others, done)
     else done(controllers.map(knownAt), text)
   })
+}
+
+function listText(controllers: readonly KnownController[]): string {
+  return controllers
+    .map(({ id, address }) => `${id}@${addressText(address)}`)
+    .toSorted()
+    .join()
 }
 
 function knownAt({ id, host, port }: ControllerAddress): KnownController {

@@ -1,5 +1,5 @@
 import { MemoryDisk, MemoryLogger, SystemClock } from '@millrace/runtime'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { KnownControllers } from '../../src/controller-link/known-controllers.ts'
 
 const disk = new MemoryDisk({ clock: new SystemClock() })
@@ -45,6 +45,30 @@ describe('the controllers that a broker knows', () => {
     await expect.poll(async () => hosts(await start([[1, 'one']]))).toEqual(['moved', 'four', 'one'])
     const later = await start([[1, 'one']])
     expect(later.find(1)?.address.host).toBe('moved')
+  })
+
+  it('exclude a removed one, although the settings and an earlier response name it', async () => {
+    const known = await start(
+      [
+        [1, 'one'],
+        [2, 'two'],
+      ],
+      new MemoryDisk({ clock: new SystemClock() }),
+    )
+    known.suggest([{ id: 1, ...at('one') }])
+    known.learn([{ id: 2, ...at('two') }])
+    expect(hosts(known)).toEqual(['two'])
+  })
+
+  it('are not stored while the settings have them, so that a restored copy does not dial the original', async () => {
+    const own = new MemoryDisk({ clock: new SystemClock() })
+    const open = vi.spyOn(own, 'open')
+    const known = await start([[1, 'one']], own)
+    open.mockClear()
+    known.learn([{ id: 1, ...at('one') }])
+    expect(open).not.toHaveBeenCalled()
+    known.learn([{ id: 1, ...at('moved') }])
+    expect(open).toHaveBeenCalled()
   })
 
   it('are found where another one sees them, because the configuration may be older', async () => {

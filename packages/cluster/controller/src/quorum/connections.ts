@@ -2,33 +2,28 @@ import type { Accepted, Address, PeerStream, Refusal, Uuid, VoterId, World } fro
 import { sameVoter, type VoterAddress } from '@millrace/raft'
 import type { ControllerAddress, Hello, RaftFrame } from '@millrace/rpc'
 import { AbsentNodes } from './absent-nodes.ts'
+import { AddressBook, distinct, type LoggedControllers } from './address-book.ts'
 import { ControllerSearch } from './controller-search.ts'
 import { type Holder, NodeIds } from './node-ids.ts'
 import { NOT_OPEN_YET, PeerLink, type PeerLinkHooks, sameAddress } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
-import { nestedAddresses } from './voters-codec.ts'
+import { isLater, nestedAddresses } from './voters-codec.ts'
 
 const REJECTION_LOG_US = 10_000_000
 /** The maximum number of distinct rejections that are logged in this time. */
 const MAX_REJECTIONS = 10
 
-/** The maximum number of addresses kept for a controller from the reports of other nodes. */
-const MAX_HINTS = 3
-
 /** What the connections need from their node. */
-export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'rejectionReason'> {
-  /** The intended voters. */
-  controllers(): readonly VoterAddress[]
+export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'rejectionReason'>, LoggedControllers {
+  /** Whether this node leads, or has all that its leader has committed. */
+  isLogCurrent(): boolean
   /** The reason to reject the peer that responds as node `id`; null to accept it. */
   rejectionReason(hello: Hello, id: number): string | null
   /** The directory id with which this node votes; null if it is not a voter. */
   voterDirectory(id: number): Uuid | null
 }
 
-/**
- * The connections to all other controllers: to the intended voters, and from those that connect by themselves. An observer connects to
- * all controllers that it knows of, because they may not know it, and because its own log may be old.
- */
+/** The connections to all other controllers: to those in the address book, and from those that connect by themselves. */
 export class Connections {
   readonly #world: World
   readonly #config: QuorumConfig
@@ -36,12 +31,7 @@ export class Connections {
   readonly #links = new Map<number, PeerLink>()
   readonly #search: ControllerSearch
   readonly #absentNodes: AbsentNodes
-  /** The nodes to which this one connects. */
-  #targets: ReadonlyMap<number, VoterAddress> = new Map()
-  /** The controllers that other nodes have named without this one, or while it had no log. */
-  readonly #named = new Map<number, VoterAddress>()
-  /** The addresses of the controllers as reported by other nodes, the newest first. */
-  readonly #hints = new Map<number, readonly Address[]>()
+  readonly #book: AddressBook
   readonly #nodeIds: NodeIds
   /** When the rejection of a node was logged last, by reason. */
   readonly #rejectionsLogged = new Map<string, number>()
@@ -51,25 +41,24 @@ export class Connections {
     this.#world = world
     this.#config = config
     this.#hooks = hooks
+    this.#book = new AddressBook(config, hooks)
     this.#absentNodes = new AbsentNodes(world, {
       absent: () => (hooks.hello().clusterId === '' ? [] : this.#absent),
       hello: () => hooks.hello(),
     })
     this.#nodeIds = new NodeIds(world, () => hooks.hello())
     this.#search = new ControllerSearch(world, config.bootstrap ?? [], {
-      shouldContinue: () => this.all.length === 0,
+      shouldContinue: () => this.all.length === 0 && !this.#hasCurrentList,
       hello: () => hooks.hello(),
       found: (hello, address) => {
-        this.#named.set(hello.nodeId, { id: hello.nodeId, address })
-        this.follow()
+        this.#book.addConfigured({ id: hello.nodeId, address })
         this.#learnFrom(hello)
       },
     })
   }
 
   start(): void {
-    // A node that lost its log knows the others from its log directories.
-    if (this.#hooks.hello().voters.length === 0) this.#name(this.#config.known ?? [])
+    this.#book.bootstrap()
     this.follow()
     this.#search.start()
   }
@@ -84,37 +73,26 @@ export class Connections {
   /** The controllers may have changed. Other nodes may still report that after this one has stopped. */
   follow(): void {
     if (this.#isStopped) return
-    const { nodeId, voters } = this.#config
-    const controllers = this.#hooks.controllers()
-    const isObserver = !controllers.some(({ id }) => id === nodeId)
-    const known = [...(isObserver ? voters : []), ...this.#named.values(), ...controllers]
-    this.#targets = new Map(known.filter(({ id }) => id !== nodeId).map((one) => [one.id, one]))
-    for (const { id } of this.#targets.values())
-      this.#linkTo(id).connectTo(this.#addressesOf(id), isObserver || nodeId < id)
-    for (const { id } of this.#links.values()) if (!this.#targets.has(id)) this.#release(id)
+    if (this.#hasCurrentList) this.#book.discardSuperseded((id) => this.of(id) !== null)
+    const { peers, isObserver } = this.#book
+    for (const id of peers) this.#linkTo(id).connectTo(this.#book.addresses(id), isObserver || this.#config.nodeId < id)
+    for (const { id } of this.#links.values()) if (!peers.includes(id)) this.#release(id)
     this.#absentNodes.watch()
   }
 
-  /** The addresses that the log, the configuration and other nodes have for a controller. Each of them may be stale. */
-  #addressesOf(id: number): readonly Address[] {
-    const configured = this.#config.voters.filter((one) => one.id === id).map(({ address }) => address)
-    const target = this.#targets.get(id)
-    return distinct([...(target === undefined ? [] : [target.address]), ...configured, ...(this.#hints.get(id) ?? [])])
+  get #hasCurrentList(): boolean {
+    return this.#hooks.controllers().length > 0 && this.#hooks.isLogCurrent()
   }
 
   get #absent(): readonly { readonly id: number; readonly addresses: readonly Address[] }[] {
-    const ids = [...this.#targets.keys()].filter((id) => this.of(id) === null)
-    return ids.map((id) => ({ id, addresses: this.#addressesOf(id) }))
+    const ids = this.#book.peers.filter((id) => this.of(id) === null)
+    return ids.map((id) => ({ id, addresses: this.#book.addresses(id) }))
   }
 
-  /** Connects to controllers of which this node did not know. */
+  /** Dials these controllers, too, until the log of this node is up to date. */
   introduce(controllers: readonly ControllerAddress[]): void {
-    this.#name(nestedAddresses(controllers))
+    for (const controller of nestedAddresses(controllers)) this.#book.addReported(controller)
     this.follow()
-  }
-
-  #name(controllers: readonly VoterAddress[]): void {
-    for (const one of controllers) this.#named.set(one.id, one)
   }
 
   /**
@@ -122,19 +100,20 @@ export class Connections {
    * not among them, it may have been removed while it was away, and must find them to learn of it.
    */
   learn(controllers: readonly ControllerAddress[]): void {
-    for (const { id, address } of nestedAddresses(controllers)) if (this.#targets.has(id)) this.#hint(id, address)
-    if (controllers.some(({ id }) => id === this.#config.nodeId)) this.follow()
-    else this.introduce(controllers)
+    const { peers } = this.#book
+    const isNamed = controllers.some(({ id }) => id === this.#config.nodeId)
+    this.introduce(controllers.filter(({ id }) => !isNamed || peers.includes(id)))
   }
 
   /**
-   * A node without a log connects to all controllers that a member names. Its configuration may lack the leader, and the leader cannot
+   * A node connects to all controllers that a member with a newer voter set names. It may not know the leader, and the leader cannot
    * connect to it if it has a new address.
    */
-  #learnFrom({ controllers, voters }: Hello): void {
-    if (voters.length > 0 && this.#hooks.hello().voters.length === 0)
-      this.#name(nestedAddresses(controllers).filter(({ id }) => !this.#targets.has(id)))
-    this.learn(controllers)
+  #learnFrom({ controllers, voters, votersAt }: Hello): void {
+    const own = this.#hooks.hello()
+    const isNewer = votersAt !== null && own.votersAt !== null && isLater(votersAt, own.votersAt)
+    if (voters.length > 0 && (isNewer || this.#hooks.controllers().length === 0)) this.introduce(controllers)
+    else this.learn(controllers)
   }
 
   /**
@@ -143,12 +122,7 @@ export class Connections {
    */
   missedBy({ nodeId: id, incarnationId, address }: Hello): void {
     if (address === null || this.of(id) !== null || this.#hooks.voterDirectory(id) !== incarnationId) return
-    this.#hint(id, address)
-    this.follow()
-  }
-
-  #hint(id: number, { host, port }: Address): void {
-    this.#hints.set(id, distinct([{ host, port }, ...(this.#hints.get(id) ?? [])]).slice(0, MAX_HINTS))
+    this.introduce([{ ...address, id }])
   }
 
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
@@ -163,12 +137,12 @@ export class Connections {
     const hello = this.of(id)?.hello ?? null
     const directoryId = hello?.incarnationId ?? this.#hooks.voterDirectory(id)
     if (directoryId === null) return null
-    const announced = this.announcedBy(id)
+    const announced = this.#announcedBy(id)
     return {
       directoryId,
       processId: hello?.processId ?? null,
-      address: announced ?? this.#targets.get(id)?.address ?? null,
-      aliases: announced === null ? [] : this.#addressesOf(id).filter((one) => !sameAddress(one, announced)),
+      address: announced ?? this.#book.addresses(id)[0] ?? null,
+      aliases: announced === null ? [] : this.#book.addresses(id).filter((one) => !sameAddress(one, announced)),
       isConnected: hello !== null,
     }
   }
@@ -202,25 +176,28 @@ export class Connections {
 
   /** Where a node may be reached. Its advertised name comes last, because others may not know it. */
   addressesOf(id: number): readonly Address[] {
-    const announced = this.announcedBy(id)
-    return distinct([...this.#addressesOf(id), ...(announced === null ? [] : [announced])])
+    const announced = this.#announcedBy(id)
+    return distinct([...this.#book.addresses(id), ...(announced === null ? [] : [announced])])
+  }
+
+  /** The address that a node advertises, or else the last known one. */
+  currentAddress(id: number): Address | null {
+    if (id === this.#config.nodeId) return this.#config.address
+    return this.#announcedBy(id) ?? this.#book.controllers.find((controller) => controller.id === id)?.address ?? null
   }
 
   /** The advertised address of a connected node. */
-  announcedBy(id: number): Address | null {
+  #announcedBy(id: number): Address | null {
     const address = this.of(id)?.hello?.address ?? null
     return address === null ? null : { host: address.host, port: address.port }
   }
 
   /**
-   * These controllers, with the addresses at which they are now as far as this node knows. Two controllers that have both moved find each
-   * other through a third one. If the log does not name them, those that other nodes have named are added.
+   * The controllers, with the advertised addresses of those that are connected. Two controllers that have both moved find each other
+   * through a third one.
    */
-  present(controllers: readonly VoterAddress[]): readonly VoterAddress[] {
-    const isConfigured = controllers === this.#config.voters
-    const named = isConfigured ? [...this.#named.values()] : []
-    const others = named.filter(({ id }) => controllers.every((one) => one.id !== id))
-    return [...controllers, ...others].map(({ id, address }) => ({ id, address: this.announcedBy(id) ?? address }))
+  get controllers(): readonly VoterAddress[] {
+    return this.#book.controllers.map(({ id, address }) => ({ id, address: this.#announcedBy(id) ?? address }))
   }
 
   /** The message is lost if this peer is not connected. */
@@ -247,7 +224,7 @@ export class Connections {
       down: (peer) => {
         this.#hooks.down(peer)
         this.#absentNodes.watch()
-        if (!this.#targets.has(id)) this.#release(id)
+        if (!this.#book.peers.includes(id)) this.#release(id)
       },
     })
     this.#links.set(id, link)
@@ -259,12 +236,7 @@ export class Connections {
     this.#links.get(id)?.connectTo([], false)
     // In the same turn a newer connection may replace the one that has closed.
     this.#world.timers.endOfTurn(() => {
-      if (!this.#targets.has(id) && this.#links.get(id)?.isIdle === true) this.#links.delete(id)
+      if (!this.#book.peers.includes(id) && this.#links.get(id)?.isIdle === true) this.#links.delete(id)
     })
   }
-}
-
-/** Each address once. */
-export function distinct(addresses: readonly Address[]): readonly Address[] {
-  return addresses.filter((address, at) => addresses.findIndex((other) => sameAddress(other, address)) === at)
 }

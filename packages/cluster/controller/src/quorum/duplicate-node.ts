@@ -1,6 +1,6 @@
 import type { Address, World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { distinct } from './connections.ts'
+import { distinct } from './address-book.ts'
 import { ask, isMember } from './inquiry.ts'
 
 export interface DuplicateNodeHooks {

@@ -33,6 +33,8 @@ export interface MemberParts {
   readonly config: QuorumConfig
   readonly listener: QuorumListener
   readonly identity: Identity
+  /** The ids of the first voters. */
+  readonly founders: readonly number[]
   readonly store: MemberStore
   readonly files: SnapshotFiles
   readonly fetch: SnapshotFetch
@@ -51,6 +53,7 @@ export class Member {
   #isEnding = false
   #leaderlessLog: Timer | null = null
   #firstElectionStarted = false
+  #hasCheckedSettings = false
 
   constructor(parts: MemberParts) {
     const { world, config, listener, identity, store, files, connections } = parts
@@ -66,7 +69,12 @@ export class Member {
       files,
       send: (to, message) => connections.send(to, message),
       connected: () => this.#connected,
-      addressOf: (id) => (id === config.nodeId ? config.address : connections.announcedBy(id)),
+      addressOf: (id) => connections.currentAddress(id),
+      founders: parts.founders,
+      logBecameCurrent: () => {
+        connections.follow()
+        this.#warnIfUnlisted()
+      },
       votersChanged: () => {
         connections.follow()
         if (this.driver.controllers.length > 0) this.sendFormations()
@@ -97,7 +105,7 @@ export class Member {
     this.driver.membersChanged()
     for (const { from, frame } of early ?? []) this.frame(from, frame)
     if (!this.isAlone) return
-    if (early === null && config.isNew !== true) this.#soleVoter.start(config.known ?? [])
+    if (early === null && config.isNew !== true) this.#soleVoter.listen()
     else this.driver.step({ kind: 'campaign' })
   }
 
@@ -166,7 +174,7 @@ export class Member {
       kind: 'formation',
       clusterId: identity.clusterId,
       voters: identity.formation?.voters ?? [],
-      addresses: flatAddresses(connections.present(this.driver.controllers)),
+      addresses: this.driver.controllers.length > 0 ? flatAddresses(connections.controllers) : [],
     })
   }
 
@@ -207,6 +215,20 @@ export class Member {
     })
   }
 
+  /** An operator who has only edited the files would count on a vote that this node does not have. */
+  #warnIfUnlisted(): void {
+    const { world, config } = this.#parts
+    const { controllers } = this.driver
+    if (this.#hasCheckedSettings || controllers.length === 0) return
+    this.#hasCheckedSettings = true
+    const isSelf = ({ id }: { readonly id: number }): boolean => id === config.nodeId
+    if (controllers.some(isSelf) || !config.voters.some(isSelf)) return
+    world.log.warn(
+      { controllers },
+      `controller.quorum.voters lists this node, but the metadata log does not, so it has no vote: to make it a voter, run "millrace quorum add-controller ${config.nodeId}"`,
+    )
+  }
+
   /** Its entries may have the same indexes and terms as others of the real quorum, so Raft could not repair this log. */
   #stopDiverged(peer: number): void {
     const { world, config } = this.#parts
@@ -217,10 +239,9 @@ export class Member {
 
   /** Two processes with the same disk would vote twice. The one that started later stops. */
   #stopIfCopied(): void {
-    const { world, config } = this.#parts
-    const { nodeId, address, voters } = config
-    const entries = [...this.driver.controllers, ...voters].filter(({ id }) => id === nodeId)
-    const addresses = [address, ...entries.map((entry) => entry.address)]
+    const { world, config, connections } = this.#parts
+    const { nodeId, address } = config
+    const addresses = [address, ...connections.addressesOf(nodeId)]
     const found = (at: Address, { incarnationId }: Hello): void => {
       if (incarnationId !== this.#self.directoryId || this.#isEnding) return
       const message = `This node has a copy of the disk of node ${nodeId}, which is running at ${addressText(at)}.`

@@ -89,7 +89,9 @@ class QuorumNode implements Quorum {
       arrived: (snapshot) => this.#member?.driver.install(snapshot),
     })
     this.#connections = new Connections(world, config, {
-      controllers: () => this.#wanted,
+      controllers: () => this.controllers,
+      founders: () => this.#founders,
+      isLogCurrent: () => this.#member?.driver.isLogCurrent ?? false,
       hello: () => this.#hello(),
       rejectionReason: (hello, id) => rejectionReason(this.#host, hello, id),
       voterDirectory: (id) => this.#member?.driver.status.voters.find((voter) => voter.id === id)?.directoryId ?? null,
@@ -114,11 +116,18 @@ class QuorumNode implements Quorum {
   }
 
   get currentControllers(): readonly VoterAddress[] {
-    return this.#connections.present(this.#wanted)
+    return this.#connections.controllers
+  }
+
+  get hasChangedVoters(): boolean {
+    const { controllers } = this
+    const founders = this.#founders
+    if (controllers.length === 0) return false
+    return controllers.length !== founders.length || controllers.some(({ id }) => !founders.includes(id))
   }
 
   addressOf(id: number): Address | null {
-    return this.#announcedBy(id) ?? this.#wanted.find((one) => one.id === id)?.address ?? null
+    return this.#connections.currentAddress(id)
   }
 
   controllersOlderThan(version: number): readonly number[] {
@@ -225,20 +234,14 @@ class QuorumNode implements Quorum {
   // Connections.
 
   get absentControllers(): readonly number[] {
-    return this.#wanted
+    return this.currentControllers
       .map(({ id }) => id)
       .filter((id) => id !== this.#config.nodeId && this.#connections.of(id) === null)
   }
 
-  /** The intended voters: from the log, or else from the configuration of this node. */
-  get #wanted(): readonly VoterAddress[] {
-    const { controllers } = this
-    return controllers.length > 0 ? controllers : this.#config.voters
-  }
-
-  /** The advertised address of this node or of a connected one. */
-  #announcedBy(id: number): Address | null {
-    return id === this.#config.nodeId ? this.#config.address : this.#connections.announcedBy(id)
+  /** The ids of the first voters. A node that has lost that record assumes those of its settings. */
+  get #founders(): readonly number[] {
+    return (this.#identity?.formation ?? this.#config).voters.map(({ id }) => id)
   }
 
   /** For the decision whether to accept another controller. */
@@ -251,7 +254,7 @@ class QuorumNode implements Quorum {
       configured,
       clusterId: this.clusterId,
       isMember: this.#member !== null,
-      voterChanges: this.controllers.length > 0,
+      voterChanges: this.hasChangedVoters,
       oldestReader: oldestReader?.() ?? 0,
     }
   }
@@ -314,6 +317,7 @@ class QuorumNode implements Quorum {
       config: this.#config,
       listener: this.#listener,
       identity,
+      founders: this.#founders,
       store: this.#store,
       files: this.#files,
       fetch: this.#fetch,

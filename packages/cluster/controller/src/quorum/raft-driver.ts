@@ -1,14 +1,4 @@
-import {
-  type Address,
-  assert,
-  type Entry,
-  type IoError,
-  LIMITS,
-  type RaftWrite,
-  type Uuid,
-  type VoterId,
-  type World,
-} from '@millrace/base'
+import { assert, type Entry, type IoError, LIMITS, type RaftWrite, type Uuid, type VoterId } from '@millrace/base'
 import {
   createRaft,
   includesVoter,
@@ -34,8 +24,8 @@ import { voterSetOf, type Snapshot } from './snapshot-format.ts'
 import type { SnapshotSource } from './snapshot-fetch.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
 import { Ticker } from './ticker.ts'
-import type { ChangeOutcome, Leadership, QuorumConfig, QuorumListener, VoterRequest } from './types.ts'
-import { VoterChanges } from './voter-changes.ts'
+import type { ChangeOutcome, Leadership, QuorumListener, VoterRequest } from './types.ts'
+import { VoterChanges, type VoterChangesParts } from './voter-changes.ts'
 import { votersCodec } from './voters-codec.ts'
 import { raftConfig } from './raft-config.ts'
 
@@ -44,9 +34,7 @@ const MAX_HELD = 10_000
 /** The largest entry. It must fit into one message between nodes. */
 const MAX_PROPOSAL_BYTES = 15 * 1024 * 1024
 
-export interface RaftDriverParts {
-  readonly world: World
-  readonly config: QuorumConfig
+export interface RaftDriverParts extends Omit<VoterChangesParts, 'machine'> {
   readonly listener: QuorumListener
   readonly self: VoterId
   readonly clusterId: Uuid
@@ -54,10 +42,8 @@ export interface RaftDriverParts {
   readonly files: SnapshotFiles
   /** Sends a message, which is lost if the peer is not connected. */
   send(to: VoterId, message: RaftMessage): void
-  /** The members that are connected now. */
-  connected(): readonly VoterId[]
-  /** The advertised address of a connected node. */
-  addressOf(id: number): Address | null
+  /** See `isLogCurrent`. */
+  logBecameCurrent(): void
   /** The voters or their addresses may have changed. */
   votersChanged(): void
   /** The snapshot that must be fetched; null if none is needed. */
@@ -91,6 +77,7 @@ export class RaftDriver {
   /** The commit index in the leader's last append. That of the machine is lower while this node lacks entries. */
   #leaderCommitIndex = Number.POSITIVE_INFINITY
   #hasCaughtUp = false
+  #wasLogCurrent = false
 
   constructor(parts: RaftDriverParts) {
     this.#parts = parts
@@ -110,6 +97,7 @@ export class RaftDriver {
       world,
       config,
       machine: this.#machine,
+      founders: parts.founders,
       connected: () => parts.connected(),
       addressOf: (id) => parts.addressOf(id),
     })
@@ -145,12 +133,19 @@ export class RaftDriver {
     return this.#hasCaughtUp
   }
 
+  /** Whether this node leads, or has all that its leader has committed, including the newest voter set. */
+  get isLogCurrent(): boolean {
+    const { role, leader, term, commitIndex, votersIndex } = this.view
+    if (leader === null || commitIndex < votersIndex || this.view.termAt(commitIndex) !== term) return false
+    return role === 'leader' || commitIndex >= this.#leaderCommitIndex
+  }
+
   /** Whether this node is the leader and the listener was notified of it. */
   get leads(): boolean {
     return this.#reported.kind === 'leader' && this.#output?.role === 'leader'
   }
 
-  /** All intended voters according to the log; empty if the static configuration applies. */
+  /** All intended voters according to the log; empty if it does not list them yet. */
   get controllers(): readonly VoterAddress[] {
     return this.#machine.view.addresses
   }
@@ -266,6 +261,9 @@ export class RaftDriver {
       this.#parts.votersChanged()
       this.membersChanged()
     }
+    const { isLogCurrent } = this
+    if (isLogCurrent && !this.#wasLogCurrent) this.#parts.logBecameCurrent()
+    this.#wasLogCurrent = isLogCurrent
     if (output.conflict !== null && output.conflict !== before?.conflict)
       this.#parts.world.log.error({ ...output.conflict }, conflictEvent(this.#parts.config.directory))
     this.#keepTicking()
@@ -317,7 +315,10 @@ export class RaftDriver {
   #reportLeadership(): void {
     const output = this.#output
     if (output === null || output.role !== 'leader' || this.#applier.term !== output.term) return
-    if (this.#reported.kind !== 'leader') this.#report({ kind: 'leader', term: output.term })
+    if (this.#reported.kind === 'leader') return
+    // The addresses precede all metadata of this term, so that no broker is sent outdated ones.
+    if (output.voters.length > 1 && this.#changes.tick()) this.#schedule()
+    this.#report({ kind: 'leader', term: output.term })
   }
 
   #report(leadership: Leadership): void {

@@ -1,11 +1,11 @@
 import type { Timer, VoterId, World } from '@millrace/base'
-import { includesVoter, type LogPosition, type RaftView, type VoterAddress } from '@millrace/raft'
+import { includesVoter, type LogPosition, type RaftView } from '@millrace/raft'
 import type { Hello, RaftFrame } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
 import { LISTENING_STEP_US, LISTENING_STEPS } from './founding.ts'
 import type { Identity } from './identity.ts'
 import { identityOf } from './peer-link.ts'
-import { flatAddresses } from './voters-codec.ts'
+import { isLater } from './voters-codec.ts'
 
 /** A controller that does not respond for this many steps is not waited for any more. */
 const RESPONSE_STEPS = 100
@@ -45,14 +45,8 @@ export class SoleVoter {
     return voters.length === 1 && includesVoter(voters, self)
   }
 
-  /** `known` are the controllers that the log directories name. They may be newer than the metadata log. */
-  start(known: readonly VoterAddress[]): void {
-    const { raft, connections } = this.#parts
-    if (raft.addresses.length === 0) connections.introduce(flatAddresses(known))
-    this.#listen()
-  }
-
-  #listen(): void {
+  /** Delays the election while other controllers may connect. */
+  listen(): void {
     this.waits = true
     this.#timer = this.#parts.world.timers.after(LISTENING_STEP_US, () => this.#step())
   }
@@ -104,7 +98,7 @@ export class SoleVoter {
     if (!this.waits) return this.isAlone ? this.#parts.elect() : undefined
     const { term, lastIndex, lastTerm } = raft
     for (const [id] of open) connections.of(id)?.send({ kind: 'preVote', term: term + 1, lastIndex, lastTerm })
-    this.#listen()
+    this.listen()
   }
 }
 
@@ -112,9 +106,4 @@ export class SoleVoter {
 export function votersPosition(raft: RaftView): LogPosition {
   const term = raft.termAt(raft.votersIndex)
   return term === null ? { index: raft.snapshotIndex, term: raft.snapshotTerm } : { index: raft.votersIndex, term }
-}
-
-/** The term comes first: a former leader may have a set at a high index that was never committed. */
-function isLater(one: LogPosition, other: LogPosition): boolean {
-  return one.term === other.term ? one.index > other.index : one.term > other.term
 }

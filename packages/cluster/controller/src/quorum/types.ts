@@ -110,11 +110,13 @@ export interface Quorum {
   confirm(done: () => void): void
   /** Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself. */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
-  /** All intended voters according to the log. Empty as long as the static configuration of the nodes applies. */
+  /** All intended voters according to the log. Empty until a leader has recorded them, and if there was never more than one. */
   readonly controllers: readonly VoterAddress[]
-  /** These, or else those of the configuration, with the addresses at which they are now as far as this node knows. */
+  /** Whether these are other nodes than the first voters. The oldest release cannot follow such a change. */
+  readonly hasChangedVoters: boolean
+  /** The controllers, or else those that this node has heard of, with the addresses at which they are now as far as this node knows. */
   readonly currentControllers: readonly VoterAddress[]
-  /** The address that a controller advertises. While it is not connected, the one in the log or in the configuration, which may be stale. */
+  /** The address that a controller advertises. While it is not connected, the last known one, which may be stale. */
   addressOf(id: number): Address | null
   /** The connected controllers that run an older version of the inter-node protocol than this. */
   controllersOlderThan(version: number): readonly number[]

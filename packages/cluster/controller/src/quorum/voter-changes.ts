@@ -9,16 +9,18 @@ import {
   type VoterAddress,
   type VoterChange,
 } from '@millrace/raft'
-import { sameAddress } from './peer-link.ts'
+import { sameEntry } from './address-book.ts'
 import type { ChangeOutcome, QuorumConfig, VoterRequest } from './types.ts'
 
 export interface VoterChangesParts {
   readonly world: World
   readonly config: QuorumConfig
   readonly machine: RaftMachine
+  /** The ids of the first voters. */
+  readonly founders: readonly number[]
   /** The members that are connected now. */
   connected(): readonly VoterId[]
-  /** The advertised address of a connected node. */
+  /** The address that a node advertises, or else the last known one. */
   addressOf(id: number): Address | null
 }
 
@@ -32,7 +34,7 @@ const PASSING: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
 
 interface Planned {
   readonly change: VoterChange
-  readonly addresses: readonly VoterAddress[] | undefined
+  readonly addresses: readonly VoterAddress[]
 }
 
 interface Pending {
@@ -46,8 +48,8 @@ interface Pending {
 
 /**
  * Decides at the leader how the voters change, one change at a time: as operators request it, and by itself when a voter lost its disk or
- * has moved to another address. At first the configuration defines the voters. The first change by an operator writes that list,
- * with the change, into the log, and from then on the log is authoritative.
+ * has moved to another address. Every change lists all intended voters with their addresses. If the log has no such list, because the
+ * cluster is new or was created by an older release, the leader writes one first.
  */
 export class VoterChanges {
   readonly #parts: VoterChangesParts
@@ -110,7 +112,7 @@ export class VoterChanges {
 
   #planned(request: VoterRequest, status: RaftStatus): Planned | ChangeOutcome {
     const { voter } = request
-    const addresses = this.#controllers(status).filter(({ id }) => id !== voter.id)
+    const addresses = this.#addresses(this.#intended(status).filter((id) => id !== voter.id))
     if (request.kind === 'remove') {
       if (!includesVoter(status.voters, voter)) return 'voter-not-found'
       return status.voters.length === 1 ? 'last-voter' : { change: { remove: voter }, addresses }
@@ -121,22 +123,18 @@ export class VoterChanges {
     return { change: { add: voter }, addresses: [...addresses, { id: voter.id, address }] }
   }
 
-  /** The intended voters: from the log, or else from the configuration of this node. */
-  #wanted({ addresses }: RaftStatus): readonly VoterAddress[] {
-    return addresses.length > 0 ? addresses : this.#parts.config.voters
+  /** The nodes that have a vote, or regain it with a new disk. Without a list in the log, no operator has removed a first voter. */
+  #intended({ voters, addresses }: RaftStatus): readonly number[] {
+    const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#parts.founders
+    return [...new Set([...listed, ...voters.map(({ id }) => id)])]
   }
 
-  /** The intended voters, plus the current voters that the configuration of this node lacks. */
-  #controllers(status: RaftStatus): readonly VoterAddress[] {
-    const known = this.#wanted(status)
-    const missing = status.voters.filter(({ id }) => known.every((one) => one.id !== id))
-    return [
-      ...known,
-      ...missing.flatMap(({ id }) => {
-        const address = this.#parts.addressOf(id)
-        return address === null ? [] : [{ id, address }]
-      }),
-    ]
+  /** Omits nodes whose address is unknown. It is recorded when they connect. */
+  #addresses(ids: readonly number[]): readonly VoterAddress[] {
+    return ids.flatMap((id) => {
+      const address = this.#parts.addressOf(id)
+      return address === null ? [] : [{ id, address }]
+    })
   }
 
   /**
@@ -146,34 +144,38 @@ export class VoterChanges {
    */
   #replacement(status: RaftStatus): Planned | null {
     const { voters, peers } = status
-    const wanted = this.#wanted(status)
+    // Until the log has a list, the settings can still add voters, as when a single node grows into a cluster.
+    const configured = status.addresses.length > 0 ? [] : this.#parts.config.voters.map(({ id }) => id)
+    const wanted = [...new Set([...this.#intended(status), ...configured])]
     for (const candidate of this.#parts.connected()) {
-      if (includesVoter(voters, candidate) || wanted.every(({ id }) => id !== candidate.id)) continue
+      if (includesVoter(voters, candidate) || !wanted.includes(candidate.id)) continue
       const progress = peers.find(({ peer }) => sameVoter(peer, candidate))
       if (progress?.caughtUp !== true || !progress.active) continue
       const old = voters.find(({ id }) => id === candidate.id)
-      return { change: old === undefined ? { add: candidate } : { remove: old }, addresses: undefined }
+      return { change: old === undefined ? { add: candidate } : { remove: old }, addresses: this.#addresses(wanted) }
     }
     return null
   }
 
-  /** A voter advertises a different address than the one in the log. */
-  #move({ voters, addresses }: RaftStatus): Planned | null {
-    if (addresses.length === 0) return null
-    for (const voter of voters) {
-      const address = this.#parts.addressOf(voter.id)
-      const known = addresses.find(({ id }) => id === voter.id)?.address
-      if (address === null || sameAddress(known, address)) continue
-      const others = addresses.filter(({ id }) => id !== voter.id)
-      return { change: { move: voter }, addresses: [...others, { id: voter.id, address }] }
-    }
-    return null
+  /**
+   * The log lacks the current address of a controller. The first list must be complete, or a node could not regain its vote. A node that
+   * has always been the only voter writes none: it dials nobody, and `SoleVoter` recognizes a backup from that time by the missing list.
+   */
+  #move(status: RaftStatus): Planned | null {
+    const intended = this.#intended(status)
+    const addresses = this.#addresses(intended)
+    if (status.addresses.length === 0 && (intended.length === 1 || addresses.length < intended.length)) return null
+    const changed = addresses.filter((entry) => !status.addresses.some((logged) => sameEntry(logged, entry)))
+    const moved = status.voters.find((voter) => changed.some(({ id }) => id === voter.id))
+    return moved === undefined ? null : { change: { move: moved }, addresses }
   }
 
   #write({ change, addresses }: Planned): ReturnType<RaftMachine['changeVoters']> {
     const answer = this.#parts.machine.changeVoters(change, addresses)
-    if (typeof answer !== 'string')
-      this.#parts.world.log.info({ ...change, answer }, 'changing the voters of the controller quorum')
+    if (typeof answer === 'string') return answer
+    const { log } = this.#parts.world
+    if ('move' in change) log.info({ addresses, answer }, 'recording the addresses of the controllers')
+    else log.info({ ...change, answer }, 'changing the voters of the controller quorum')
     return answer
   }
 

@@ -1,5 +1,5 @@
 import type { Entry, Uuid } from '@millrace/base'
-import type { VoterAddress, VotersCodec } from '@millrace/raft'
+import type { LogPosition, VoterAddress, VotersCodec } from '@millrace/raft'
 import { type ControllerAddress, RaftVoters } from '@millrace/rpc'
 import type { Formation } from './identity.ts'
 
@@ -22,7 +22,15 @@ export function nestedAddresses(addresses: readonly ControllerAddress[]): readon
   return addresses.map(({ id, host, port }) => ({ id, address: { host, port } }))
 }
 
-/** The first entry of a log. It depends only on the formation, so every first voter writes the same bytes without receiving them. */
+/**
+ * The first entry of a log. It depends only on the formation, so every first voter of any release writes the same bytes without receiving
+ * them. The first leader appends the addresses.
+ */
 export function formationEntry({ clusterId, voters }: Formation): Entry {
   return { index: 1, term: 1, kind: 'voters', payload: RaftVoters.encode({ clusterId, voters, addresses: [] }) }
+}
+
+/** Compares the positions of two voter sets. The term comes first: a former leader may have a set at a high index that was never committed. */
+export function isLater(one: LogPosition, other: LogPosition): boolean {
+  return one.term === other.term ? one.index > other.index : one.term > other.term
 }

@@ -19,7 +19,7 @@ function storm(seed: number): QuorumSimulation {
 }
 
 /** Together they have every size of quorum and every kind of fault. Few seeds wipe a disk. */
-const VARIED = [3, 5, 9, 16]
+const VARIED = [5, 14, 16, 31]
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]
 

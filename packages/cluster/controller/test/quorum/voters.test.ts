@@ -191,14 +191,14 @@ it.each(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])(
   },
 )
 
-describe.each(['the configuration', 'the log'])('a voter of %s that is replaced at a new address', (source) => {
+describe.each(['a new quorum', 'a changed quorum'])('a voter of %s that is replaced at a new address', (source) => {
   /** The files of the other nodes keep the old address. */
   async function replace(id: number): Promise<void> {
-    cluster({ nodes: source === 'the log' ? 4 : 3 })
+    cluster({ nodes: source === 'a changed quorum' ? 4 : 3 })
     group.start()
     await group.commit('before')
-    if (source === 'the log') await add(4)
-    expect((await group.leads()).quorum.controllers.length).toBe(source === 'the log' ? 4 : 0)
+    if (source === 'a changed quorum') await add(4)
+    expect((await group.leads()).quorum.controllers.length).toBe(source === 'a changed quorum' ? 4 : 3)
     group.kill(id)
     group.wipe(id)
     group.move(id, 9100)
@@ -212,7 +212,7 @@ describe.each(['the configuration', 'the log'])('a voter of %s that is replaced 
   it('is described with that address', async () => {
     await replace(3)
     expect((await group.leads()).quorum.addressOf(3)?.port).toBe(9100)
-    if (source === 'the log') await group.until(() => isRecorded(3, 9100), 'the new address in the log')
+    await group.until(() => isRecorded(3, 9100), 'the new address in the log')
   })
 
   it.each([1, 3])('completes a majority after all nodes have restarted, as node %i', async (id) => {

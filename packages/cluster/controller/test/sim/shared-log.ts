@@ -92,6 +92,7 @@ export class Member implements Quorum {
   readonly id: number
   readonly raft = null
   readonly controllers = []
+  readonly hasChangedVoters = false
   readonly currentControllers = []
   dead = false
   /** The term in which this member believes to be the leader. */

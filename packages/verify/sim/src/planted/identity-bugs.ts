@@ -45,11 +45,16 @@ export const IDENTITY_BUGS: readonly PlantedBug[] = [
   rare(
     'operations',
     bug('the addresses in the file are ignored when the log has others', [
-      'cluster/controller/src/quorum/connections.ts',
-      'return distinct([...(target === undefined ? [] : [target.address]), ...configured, ...(this.#hints.get(id) ?? [])])',
-      'return distinct(target === undefined ? configured : [target.address, ...(this.#hints.get(id) ?? [])])',
+      'cluster/controller/src/quorum/address-book.ts',
+      'this.#config = config',
+      'this.#config = { ...config, get voters() { return log.controllers().length > 0 ? [] : config.voters } }',
     ]),
   ),
+  bug('the leader does not record the addresses of the controllers', [
+    'cluster/controller/src/quorum/voter-changes.ts',
+    'this.#replacement(status) ?? this.#move(status)',
+    'this.#replacement(status)',
+  ]),
   bug('the topics of coordinators get more partitions', ['cluster/metadata/src/topics.ts', 'checkMayGrow(name)\n', '']),
   rare(
     'busy-topics',

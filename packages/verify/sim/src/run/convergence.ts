@@ -36,13 +36,7 @@ export function unsettled(nodes: readonly SimNode[], lost: readonly number[]): s
     if (broker !== null && image.brokers.get(node.id)?.fenced !== false) return `broker ${node.id} is fenced`
     if (broker !== null && !broker.status().serving) return `broker ${node.id} does not serve`
   }
-  return (
-    unsettledPartition(image, lost) ??
-    unsettledVoters(
-      living,
-      active.status.voters.map(({ id }) => id),
-    )
-  )
+  return unsettledPartition(image, lost) ?? unsettledVoters(living, active)
 }
 
 function unsettledPartition(image: ClusterImage, lost: readonly number[]): string | null {
@@ -65,9 +59,18 @@ function waitsForLost({ leader, isr, elr }: PartitionImage, lost: readonly numbe
   return leader < 0 && lost.length > 0 && [...isr, ...elr].every((id) => lost.includes(id))
 }
 
-function unsettledVoters(living: readonly SimNode[], voters: readonly number[]): string | null {
-  const outside = living.find(({ machine, id }) => machine.config.controller && !voters.includes(id))
-  return outside === undefined ? null : `controller ${outside.id} is not a voter`
+/** Every controller votes with its present disk, and the log has its address, unless it is the only one. */
+function unsettledVoters(living: readonly SimNode[], { status, controllers }: Controller): string | null {
+  for (const { id, machine, running } of living) {
+    if (!machine.config.controller) continue
+    const ownDirectoryId = running?.controller?.raft?.self.directoryId
+    if (!status.voters.some((voter) => voter.id === id && voter.directoryId === ownDirectoryId))
+      return `controller ${id} is not a voter`
+    const logged = controllers.find((controller) => controller.id === id)
+    if (status.voters.length > 1 && logged?.address.port !== machine.config.peer.advertised.port)
+      return `the metadata log lacks the address of controller ${id}`
+  }
+  return null
 }
 
 /** What clients must have achieved. */
