@@ -16,6 +16,13 @@ describe('millrace doctor', () => {
     expect(code).toBe(0)
   })
 
+  it('checks who owns the bucket, also without an HTTP endpoint', async () => {
+    await using cluster = await createTestCluster({ tieredStorage: true })
+    const at = ['doctor', '--json', ...(await asMonitor(cluster))]
+    const bucket = async () => jsonLines(await run(at)).filter(({ check }) => check === 'bucket')
+    await expect.poll(bucket).toMatchObject([{ severity: 'ok' }])
+  })
+
   it('names the broker that advertises a wrong address, with exit code 1', async () => {
     const [port] = await freePorts(1)
     const properties = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` }

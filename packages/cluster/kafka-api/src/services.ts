@@ -42,6 +42,8 @@ interface AccessControl {
 
 /** The restores that this broker runs. */
 export interface Restores {
+  /** Whether the cluster owns the bucket, as one of `OWNERSHIP_STATES`. */
+  readonly ownership: string
   knows(restoreId: string): boolean
   /** Starts the restore unless its ID is known, and returns its state. */
   follow(request: RestoreClusterRequest): RestoreClusterResponse

@@ -15,6 +15,7 @@ export const FINDING_KINDS = [
   'replicas-behind',
   'uploads-behind',
   'one-replica',
+  'shared-rack',
   'no-spare-replica',
 ] as const
 

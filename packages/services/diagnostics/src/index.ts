@@ -1,4 +1,5 @@
 export { checkAddresses } from './doctor/addresses.ts'
+export { checkBucket } from './doctor/bucket.ts'
 export { checkCertificates, expiringCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'

@@ -189,6 +189,7 @@ class Describer {
       ...(isRequested(resource, VERSION_KEY.name) ? [VERSION_KEY] : []),
       ...(isRequested(resource, SOURCE_KEY.name) ? this.sourceKeys() : []),
       ...(isRequested(resource, BALANCER_KEY.name) ? this.balancerKeys() : []),
+      ...(isRequested(resource, OWNER_KEY.name) ? this.ownerKeys() : []),
     ]
     const known = keys.map((key) => this.entry(key, [...synonymsOf(key, layers), ...defaultOf(key)]))
     return described(resource, [...known, ...this.unknownKeys(resource, layers)])
@@ -199,6 +200,11 @@ class Describer {
     return broker.config.properties.has('migration.source.config')
       ? [{ ...SOURCE_KEY, default: sourceClusterId() }]
       : []
+  }
+
+  private ownerKeys(): readonly ConfigKey[] {
+    const restores = this.services.restores()
+    return restores === null ? [] : [{ ...OWNER_KEY, default: restores.ownership }]
   }
 
   private balancerKeys(): readonly ConfigKey[] {
@@ -301,6 +307,12 @@ const BALANCER_KEY: ConfigKey = {
   ...VERSION_KEY,
   name: 'auto.balance.status',
   documentation: 'What automatic balancing is doing, while it is enabled. It cannot be set.',
+}
+
+const OWNER_KEY: ConfigKey = {
+  ...VERSION_KEY,
+  name: 'remote.log.owner.status',
+  documentation: 'Whether the cluster owns the bucket of tiered storage. It cannot be set.',
 }
 
 function unknownKey(name: string): ConfigKey {

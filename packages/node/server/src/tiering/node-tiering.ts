@@ -54,6 +54,10 @@ export class NodeTiering implements Restores {
     await Promise.all([this.snapshots.stop(), ...Array.from(this.restores.values(), ({ run }) => run.cancel())])
   }
 
+  get ownership(): string {
+    return this.node.tiering.ownership.state
+  }
+
   knows(restoreId: string): boolean {
     return this.restores.has(restoreId)
   }
@@ -80,8 +84,7 @@ export class NodeTiering implements Restores {
 
   metrics(into: Exposition): void {
     const { ageMs, failures } = this.snapshots
-    for (const state of OWNERSHIP_STATES)
-      into.add(OWNERSHIP, [state], Number(state === this.node.tiering.ownership.state))
+    for (const state of OWNERSHIP_STATES) into.add(OWNERSHIP, [state], Number(state === this.ownership))
     if (ageMs !== null) into.add(SNAPSHOT_AGE, [], ageMs / 1000)
     into.add(SNAPSHOT_FAILURES, [], failures)
   }

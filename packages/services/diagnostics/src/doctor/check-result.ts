@@ -6,6 +6,7 @@ export interface CheckResult {
     | 'controllers'
     | 'partitions'
     | 'disks'
+    | 'bucket'
     | 'settings'
     | 'versions'
     | 'clocks'

@@ -2,7 +2,7 @@ import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetad
 import type { Finding } from '../finding.ts'
 import { judgeBroker } from '../judge/brokers.ts'
 import { gathered, ranked } from '../judge/ranking.ts'
-import { judgeTopic } from '../judge/topics.ts'
+import { brokerRoll, judgeTopic } from '../judge/topics.ts'
 import { judgeUploads } from '../judge/uploads.ts'
 import { directoryState, fullPathsIn, minFreeBytesIn } from '../watch/broker-track.ts'
 import { chunksOf, partly } from '../watch/reading.ts'
@@ -11,7 +11,7 @@ import { type CheckResult, orOk } from './check-result.ts'
 
 const TOPICS_PER_REQUEST = 500
 /** These findings describe the effect of a future failure; the replicas are in sync. */
-const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'no-spare-replica'])
+const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'shared-rack', 'no-spare-replica'])
 /** The settings that differ between healthy brokers. */
 const OWN_SETTINGS = [
   // Node identity. The static voters apply only until controllers are added or removed.
@@ -20,6 +20,8 @@ const OWN_SETTINGS = [
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
   // Its directories and files, and their formats.
   /\.(dirs?|location|path)$|\.(key|trust)store\.type$|^migration\.source\.config$/,
+  // The bucket check reports this state.
+  /^remote\.log\.owner\.status$/,
   // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]
@@ -31,7 +33,7 @@ export async function checkPartitions(
 ): Promise<readonly CheckResult[]> {
   const topics = await admin.listTopics()
   const minInSync = await minInSyncOf(admin, topics)
-  const roll = { running: new Set(brokers.flatMap(({ id, fenced }) => (fenced ? [] : id))), count: brokers.length }
+  const roll = brokerRoll(brokers)
   const ofBrokers = brokers.flatMap(({ id, fenced }) =>
     judgeBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )

@@ -21,6 +21,7 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'replicas-behind': ['topic', 'have replicas that are not in sync'],
   'uploads-behind': ['topic', 'are behind with their uploads to tiered storage'],
   'one-replica': ['topic', 'have only one replica: a disk failure loses their records'],
+  'shared-rack': ['topic', 'have partitions whose replicas share a rack'],
   'no-spare-replica': ['topic', 'reject writes with acks=all as soon as one of their brokers is down'],
   'group-stands-still': ['group', 'are stuck at a record'],
   'group-behind': ['group', 'are behind'],

@@ -1,4 +1,5 @@
-import { commandText, countOf, listText } from '@millrace/base'
+import { commandText, countOf, listText, ReplicaPlanner } from '@millrace/base'
+import type { BrokerDescription } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 import { judgeUploads } from './uploads.ts'
@@ -8,6 +9,14 @@ export interface BrokerRoll {
   readonly running: ReadonlySet<number>
   /** Including those that are down. */
   readonly count: number
+  /** Absent if no broker has a rack. */
+  readonly planner?: ReplicaPlanner
+}
+
+export function brokerRoll(brokers: readonly BrokerDescription[]): BrokerRoll {
+  const running = brokers.filter(({ fenced }) => !fenced)
+  const planner = brokers.some(({ rack }) => rack !== null) && { planner: new ReplicaPlanner(brokers, running) }
+  return { running: new Set(running.map(({ id }) => id)), count: brokers.length, ...planner }
 }
 
 type JudgedPartition = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr' | 'remote'>
@@ -27,6 +36,7 @@ export function judgeTopic(topic: JudgedTopic, brokers: BrokerRoll): Finding | n
     behind(topic, brokers) ??
     judgeUploads(topic.name, topic.partitions) ??
     onOneBroker(topic, brokers) ??
+    sharingRack(topic, brokers) ??
     withoutSpare(topic)
   )
 }
@@ -101,6 +111,27 @@ function onOneBroker({ name, partitions }: JudgedTopic, { count }: BrokerRoll): 
     message: `Topic ${name} has only one replica: while ${where} is down its records cannot be read, and a disk failure loses them.`,
     brief: `one replica: lost with ${where}`,
     fix: `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${Math.min(3, count)}`,
+    ...about(name, first),
+  }
+}
+
+/** With fewer racks than replicas some must share one, so only what a move would improve is reported. */
+function sharingRack({ name, partitions }: JudgedTopic, { planner }: BrokerRoll): Finding | null {
+  if (planner === undefined) return null
+  const affected = partitions.filter(({ replicas }) => planner.spread(replicas) !== null)
+  const [first] = affected
+  if (first === undefined) return null
+  const sharing = first.replicas.filter((id) => planner.rackPeers(first.replicas, id) > 0)
+  const which =
+    affected.length === 1
+      ? 'has replicas that share a rack,'
+      : `have replicas that share a rack, such as partition ${first.partition}`
+  return {
+    kind: 'shared-rack',
+    severity: 'warning',
+    message: `${partitionsOf(affected, name)} ${which} on brokers ${listText(sharing)}. They fail together with that rack.`,
+    brief: 'replicas share a rack',
+    fix: 'Uncordon the brokers of the other racks if needed, and spread the replicas: millrace cluster balance',
     ...about(name, first),
   }
 }

@@ -2,7 +2,7 @@ import type { Finding } from '../finding.ts'
 import { type Growing, judgeBroker } from '../judge/brokers.ts'
 import { judgeGroup } from '../judge/groups.ts'
 import { gathered, ranked } from '../judge/ranking.ts'
-import { type BrokerRoll, judgeTopic } from '../judge/topics.ts'
+import { type BrokerRoll, brokerRoll, judgeTopic } from '../judge/topics.ts'
 import type { BrokerState, ClusterSnapshot, GroupState, TopicState } from '../snapshot.ts'
 import { BrokerTrack } from './broker-track.ts'
 import type { BrokersReader } from './brokers-reader.ts'
@@ -26,10 +26,7 @@ export interface Known {
 export async function takeSnapshot(known: Known, { gaps, slices, world }: Reading): Promise<ClusterSnapshot> {
   const { cluster, memory, reported } = known
   const takenMs = world.wallMs()
-  const roll = {
-    running: new Set(cluster.running),
-    count: cluster.brokers.length,
-  }
+  const roll = brokerRoll(cluster.brokers)
   const topics = await topicStates(known, roll, slices)
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {

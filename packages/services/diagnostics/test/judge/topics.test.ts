@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { PartitionState } from '../../src/index.ts'
-import { judgeTopic } from '../../src/judge/topics.ts'
+import { brokerRoll, judgeTopic } from '../../src/judge/topics.ts'
 
 const partition = (number: number, change: Partial<PartitionState> = {}): PartitionState => ({
   partition: number,
@@ -20,6 +20,19 @@ function judge(partitions: readonly PartitionState[], minInSync = 1, running = [
 }
 
 describe('a topic', () => {
+  it.each([
+    ['aabc', 'shared-rack'],
+    ['aaab', 'shared-rack'],
+    ['aabb', undefined],
+    ['aaaa', undefined],
+    ['abca', undefined],
+  ])('on the first three brokers of the racks %s has the finding %s', (racks, kind) => {
+    const roll = brokerRoll(
+      racks.split('').map((rack, at) => ({ id: at + 1, host: 'h', port: 1, rack, fenced: false })),
+    )
+    expect(judgeTopic({ name: 'orders', partitions: [partition(0)], minInSync: 1 }, roll)?.kind).toBe(kind)
+  })
+
   it('whose replicas are in sync has no risk', () => {
     expect(judge([partition(0), partition(1)])).toBeNull()
   })

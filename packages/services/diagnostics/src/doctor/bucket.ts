@@ -1,0 +1,56 @@
+import { listText } from '@millrace/base'
+import { samplesOf } from '../watch/metrics-text.ts'
+import { type CheckResult, orOk } from './check-result.ts'
+import type { BrokerReports } from './cluster.ts'
+
+type Advice = Omit<CheckResult, 'check'>
+
+const UNCONFIRMED: Advice = {
+  severity: 'warning',
+  message: 'The cluster cannot confirm that it owns the bucket',
+  fix: "Check the network and the bucket's credentials. The broker's log has the error.",
+}
+
+const ADVICE: Readonly<Record<string, Advice>> = {
+  foreign: {
+    severity: 'problem',
+    message: 'The cluster does not own the bucket, which has the data of another cluster',
+    fix: 'Continue that cluster with millrace restore, or set remote.log.storage.url to an empty prefix.',
+  },
+  superseded: {
+    severity: 'problem',
+    message: 'The cluster no longer owns the bucket, because another cluster was restored from it',
+    fix: 'Move the clients to the restored cluster, and stop this one.',
+  },
+  missing: {
+    severity: 'problem',
+    message: 'The configured bucket is not the one that the cluster owns',
+    fix: 'Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared.',
+  },
+  restoring: {
+    severity: 'problem',
+    message: 'The restore from the bucket has not ended',
+    fix: 'Wait for it. If it was interrupted, run millrace restore again.',
+  },
+}
+
+/** Reports brokers that may not write to the bucket of tiered storage. A cluster without a bucket has no result. */
+export function checkBucket({ settings, metrics }: BrokerReports): readonly CheckResult[] {
+  const states = new Map<number, string>()
+  // Earlier releases report the state only as a metric.
+  for (const [id, text] of metrics ?? [])
+    for (const { labels, value } of samplesOf(text, 'millrace_tiered_ownership'))
+      if (value === 1 && labels.length === 1) states.set(id, labels[0] as string)
+  for (const [id, entries] of settings ?? [])
+    for (const { name, value } of entries)
+      if (name === 'remote.log.owner.status' && value !== null) states.set(id, value)
+  if (states.size === 0) return []
+  const found = [...Map.groupBy(states.keys(), (id) => states.get(id) as string)]
+    .filter(([state]) => state !== 'owned')
+    .map(([state, ids]): CheckResult => {
+      const { severity, message, fix } = ADVICE[state] ?? UNCONFIRMED
+      const brokers = ids.length === 1 ? `Broker ${ids[0]} uploads` : `Brokers ${listText(ids)} upload`
+      return { check: 'bucket', severity, message: `${message}. ${brokers} nothing, so local logs grow.`, fix }
+    })
+  return orOk('bucket', found, 'The cluster owns its bucket.')
+}
