@@ -1293,6 +1293,9 @@ importers:
       '@millrace/migration':
         specifier: workspace:*
         version: link:../../services/migration
+      '@millrace/operations':
+        specifier: workspace:*
+        version: link:../../services/operations
       '@millrace/protocol':
         specifier: workspace:*
         version: link:../../core/protocol

@@ -86,7 +86,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'sim-world': ['base', 'records', 'runtime', 'history-checker'],
   chaos: ['base', 'runtime', 'client', 'history-checker', 'testing'],
   testing: [...NODE, 'server', 'client', 'certificates', 'registry', 'registry-server', 'diagnostics', 'console'],
-  sim: [...NODE, 'server', 'client', 'migration', 'testing', 'history-checker', 'sim-world'],
+  sim: [...NODE, 'server', 'client', 'migration', 'operations', 'testing', 'history-checker', 'sim-world'],
   cli: [
     ...NODE,
     'server',

@@ -7,6 +7,7 @@ import { GROUP_BUGS } from './group-bugs.ts'
 import { IDENTITY_BUGS } from './identity-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { MIGRATION_BUGS } from './migration-bugs.ts'
+import { MOVE_BUGS } from './move-bugs.ts'
 import { PRODUCER_BUGS } from './producer-bugs.ts'
 import { QUEUE_BUGS } from './queue-bugs.ts'
 import { RAFT_BUGS } from './raft-bugs.ts'
@@ -32,6 +33,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['queues', QUEUE_BUGS],
   ['tiered', TIERED_BUGS],
   ['migration', MIGRATION_BUGS],
+  ['moves', MOVE_BUGS],
   ['resilience', RESILIENCE_BUGS],
   ['limits', LIMIT_BUGS],
 ])

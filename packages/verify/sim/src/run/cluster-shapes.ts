@@ -10,6 +10,7 @@ const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
 const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
+  operators: { one: 0, three: 0, five: 100, split: 0 },
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
   'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
   'unclean-elections': ONLY_THREE,

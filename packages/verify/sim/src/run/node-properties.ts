@@ -42,6 +42,7 @@ export function propertiesOf(
     'offsets.topic.replication.factor': String(replicas),
     'changes.topic.enable': 'false',
     ...(budget === undefined ? {} : { 'queued.max.request.bytes': String(budget) }),
+    ...(plan.hasOperators === true && { 'broker.rack': `rack-${id % 3}` }),
     ...plan.properties,
   }
   const logDirs = changes.logDirs(id)

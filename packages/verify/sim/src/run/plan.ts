@@ -77,6 +77,8 @@ export interface Plan {
   readonly acts: readonly Act[]
   /** The cluster migrates one of its own topics, and cuts over to the copy. Absent in plans without that. */
   readonly isMoving?: true
+  /** Two operators move partitions between brokers in three racks. Absent in plans without them. */
+  readonly hasOperators?: true
   /** Programs cause work that the listener holds back. Absent in plans without them. */
   readonly holdsBack?: true
   /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */

@@ -31,6 +31,10 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
   if (plan.tiered !== undefined) await loadInside()
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
+  if (plan.hasOperators === true) {
+    const { OperatorsRun } = await import('./operators-run.ts')
+    return new Simulation(plan, null, (_, parts) => new OperatorsRun(plan, parts))
+  }
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)
   await loadInside()

@@ -276,6 +276,7 @@ const SCENARIOS = {
   operations,
   'real-clients': realClients,
   migration: realClients,
+  operators: realClients,
   'odd-names': restarts,
   'new-topics': rapidFailovers,
   'unclean-elections': outagesInTurn,

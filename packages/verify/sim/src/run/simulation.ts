@@ -67,13 +67,15 @@ export class Simulation implements NodeWatcher {
   private readonly limits: LimitChecks
   /** The node of each running process. */
   private readonly processes = new Map<Life, number>()
+  private readonly createCourse: typeof courseOf
   private readonly losses: AcceptedLosses
   /** The programs of a scenario that has a course of its own. */
   private course: Course | null = null
 
   /** `load` is a user's workload, which replaces the clients of the plan. */
-  constructor(plan: Plan, load: UserLoadParts['run'] | null = null) {
+  constructor(plan: Plan, load: UserLoadParts['run'] | null = null, createCourse = courseOf) {
     this.plan = plan
+    this.createCourse = createCourse
     this.random = new SeededRandom(`run/${plan.seed}`)
     this.schedule = createSchedule(this.random.fork('schedule'))
     const { schedule, random } = this
@@ -156,7 +158,7 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    if ((this.plan.queues ?? this.plan.tiered) !== undefined) this.course = this.newCourse()
+    if ((this.plan.queues ?? this.plan.tiered ?? this.plan.hasOperators) !== undefined) this.course = this.newCourse()
     this.cluster.startAll()
     this.nemesis.start()
     for (const file of this.plan.foreign ?? [])
@@ -299,7 +301,7 @@ export class Simulation implements NodeWatcher {
 
   private newCourse(): Course | null {
     const { plan, schedule, network, random, cluster, invariants, judge, workload, story } = this
-    return courseOf(plan, { schedule, network, random, cluster, invariants, judge, workload, story })
+    return this.createCourse(plan, { schedule, network, random, cluster, invariants, judge, workload, story })
   }
 
   private newInvariants(): Invariants {

@@ -1,4 +1,4 @@
-import { Draw } from '@millrace/base'
+import { Draw, LIMIT_TABLE } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { withLastingFault } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
@@ -33,6 +33,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   migration: withMove,
   'real-clients': withPrograms,
   consumers: withConsumers,
+  operators: withOperators,
   queues: withQueues,
   tiered: withTiers,
   clocks: withWrongClocks,
@@ -116,6 +117,15 @@ function withLargeAppends(plan: Plan): Plan {
       journalCheckpointUs: draw.between(1, 3) * S,
     },
   }
+}
+
+/** Clients only write and read, so that every move is an operator's. */
+function withOperators(plan: Plan): Plan {
+  const { topics } = withTopics(plan, { partitions: 3 }).clients
+  const clients = { count: 2, topics, rates: { thinkMeanUs: 200_000, adminMeanUs: 0, groups: 0 } }
+  // With a small budget no response has room for the settings of several topics.
+  const limits = { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value }
+  return { ...until(plan, 25 * S), clients, limits, disk: CALM_DISK, hasOperators: true }
 }
 
 /** The balancer reacts within the length of a fault, so that it starts and cancels moves while nodes fail. */

@@ -1,0 +1,75 @@
+import { type ClusterImage, isCordoned, isReassigning } from '@millrace/metadata'
+import type { MoveTarget } from '@millrace/operations'
+import { demand } from './demand.ts'
+import type { PartitionObserver } from './invariants.ts'
+
+/** Compares what operators are told about moves with the committed metadata. Times are indexes of the metadata log. */
+export class MoveChecks implements PartitionObserver {
+  private readonly image: ClusterImage
+  private readonly replicas = new Map<string, readonly number[]>()
+  /** When each partition last had each set of replicas without a move in progress. */
+  private readonly settledAt = new Map<string, number>()
+  private readonly cordoned = new Set<number>()
+  private readonly uncordonedAt = new Map<number, number>()
+
+  constructor(image: ClusterImage) {
+    this.image = image
+  }
+
+  get now(): number {
+    return this.image.index
+  }
+
+  decided(): void {
+    for (const { partitions } of this.image.topics.values())
+      for (const one of partitions) {
+        const { topicId, topic, partition, replicas } = one
+        const before = this.replicas.get(`${topicId}-${partition}`) ?? []
+        const closed = replicas.find((id) => !before.includes(id) && this.cordoned.has(id))
+        demand(closed === undefined, 'cordon-holds', () => `cordoned broker ${closed} got ${topic}-${partition}`)
+        this.replicas.set(`${topicId}-${partition}`, replicas)
+        if (!isReassigning(one)) this.settledAt.set(targetText({ topic, partition, to: replicas }), this.now)
+      }
+    for (const id of this.image.brokers.keys())
+      if (isCordoned(this.image, id)) this.cordoned.add(id)
+      else if (this.cordoned.delete(id)) this.uncordonedAt.set(id, this.now)
+  }
+
+  wrote(): void {}
+
+  replicaRan(): void {}
+
+  /** A drain has succeeded. That promises nothing once the other operator has uncordoned the broker. */
+  drained(id: number, since: number): void {
+    if ((this.uncordonedAt.get(id) ?? -1) > since) return
+    const [left] = this.image.partitionsOf(id)
+    demand(left === undefined, 'drained-is-empty', () => `broker ${id} still has ${left?.topic}-${left?.partition}`)
+  }
+
+  /** A move was reported as done. */
+  moved(move: MoveTarget, since: number): void {
+    const text = targetText(move)
+    demand((this.settledAt.get(text) ?? -1) >= since, 'moved-has-arrived', () => `there was no ${text}`)
+  }
+
+  /** The throttle settings of all brokers and topics. */
+  throttles(): string {
+    const { image } = this
+    const resources = [
+      ...[...image.brokers.keys()].map((id) => ({ kind: 'broker', name: String(id) }) as const),
+      ...[...image.topics.values()].map(({ name }) => ({ kind: 'topic', name }) as const),
+    ]
+    return resources
+      .flatMap((resource) =>
+        [...image.configs(resource)]
+          .filter(([name, value]) => name.includes('.throttled.') && value !== '')
+          .map(([name, value]) => `${resource.kind} ${resource.name} ${name}=${value}`),
+      )
+      .toSorted()
+      .join('; ')
+  }
+}
+
+function targetText({ topic, partition, to }: MoveTarget): string {
+  return `${topic}-${partition} on ${to.toSorted((a, b) => a - b).join(', ')}`
+}

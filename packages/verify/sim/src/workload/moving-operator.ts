@@ -1,0 +1,95 @@
+import type { Draw } from '@millrace/base'
+import {
+  type AdminClient,
+  awaitMoves,
+  cancelMoves,
+  cordon,
+  emptyBroker,
+  finishOngoing,
+  type Mover,
+  planBalance,
+  uncordon,
+  withMover,
+} from '@millrace/operations'
+import type { MoveChecks } from '../invariants/move-checks.ts'
+import type { TopicPlan } from '../run/plan.ts'
+import type { ClientProcess } from './programs/client-process.ts'
+
+const NO_PROGRESS = { isDue: false, expect() {}, moved() {}, show() {} }
+
+export type Command = 'drain' | 'balance' | 'reassign' | 'cancel' | 'cordon' | 'uncordon'
+
+export interface OperatorDeps {
+  readonly draw: Draw
+  readonly brokers: readonly number[]
+  readonly topics: readonly TopicPlan[]
+  readonly checks: MoveChecks
+  readonly tell: (who: string, text: string) => void
+}
+
+/** Runs the commands that move partitions, with the code of the CLI and the console, and has their results checked. */
+export class MovingOperator {
+  readonly client: AdminClient
+  private readonly deps: OperatorDeps
+  private readonly tell: (text: string) => void
+  private readonly stop = new AbortController().signal
+
+  constructor(process: ClientProcess, deps: OperatorDeps) {
+    this.deps = deps
+    this.tell = (text) => deps.tell(process.name, text)
+    const { admin } = process.client({ requestTimeoutMs: 2_000, retryTimeoutMs: 4_000 })
+    this.client = { admin, sleep: (ms) => process.sleep(ms) }
+  }
+
+  async drain(): Promise<void> {
+    const { draw, brokers, checks } = this.deps
+    const id = draw.pick(brokers)
+    const since = checks.now
+    this.tell(`drains broker ${id}`)
+    await this.withMover(async (mover) => {
+      await emptyBroker(this.client, { id, mover, stop: this.stop })
+      checks.drained(id, since)
+    })
+  }
+
+  async balance(): Promise<void> {
+    const { checks } = this.deps
+    await this.withMover(async (mover) => {
+      const { brokers, partitions } = await finishOngoing(this.client, mover, {})
+      const { moves } = planBalance(brokers, partitions)
+      const since = checks.now
+      await mover.balance(moves)
+      for (const move of moves) checks.moved(move, since)
+    })
+  }
+
+  async reassign(): Promise<void> {
+    const { draw, brokers, topics, checks } = this.deps
+    const { name: topic, partitions, replicas } = draw.pick(topics)
+    const to: number[] = []
+    while (to.length < replicas) to.push(draw.pick(brokers.filter((id) => !to.includes(id))))
+    const move = { topic, partition: draw.between(0, partitions - 1), to }
+    const since = checks.now
+    this.tell(`moves ${topic}-${move.partition} to ${to.join(', ')}`)
+    await this.client.admin.reassign(topic, [{ partition: move.partition, replicas: to }])
+    if ((await awaitMoves(this.client, [move])).length === 0) checks.moved(move, since)
+  }
+
+  async cancel(): Promise<void> {
+    await cancelMoves(this.client, () => true)
+  }
+
+  async cordon(): Promise<void> {
+    await cordon(this.client, this.deps.draw.pick(this.deps.brokers))
+  }
+
+  async uncordon(): Promise<void> {
+    await Promise.all(this.deps.brokers.map((id) => uncordon(this.client, id)))
+  }
+
+  private withMover(work: (mover: Mover) => Promise<void>): Promise<void> {
+    const { client, stop, tell } = this
+    const bytesPerSecond = this.deps.draw.pick([null, 20_000, 1_000_000])
+    return withMover({ client, bytesPerSecond, progress: NO_PROGRESS, stop, warn: tell }, work)
+  }
+}
