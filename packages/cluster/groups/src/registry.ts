@@ -82,7 +82,7 @@ export class Registry {
   }
 
   newClassic(groupId: string): ClassicGroup {
-    return new ClassicGroup(this.context.config, groupId)
+    return new ClassicGroup(this.context.config, this.context.topics, groupId)
   }
 
   newConsumer(groupId: string): ConsumerGroup {

@@ -79,9 +79,9 @@ export function hasUserData(assignment: Uint8Array): boolean {
   return (decoded(Assignment, assignment)?.userData?.length ?? 0) > 0
 }
 
-/** Encodes an assignment in the version that the member used for its subscription. */
+/** Encodes an assignment in the version that the member used for its subscription, or in version 0 if that cannot be decoded. */
 export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Array): Uint8Array {
-  const version = new Reader(subscription).int16()
+  const version = subscribedTopics(subscription) === null ? 0 : new Reader(subscription).int16()
   const writer = new Writer()
   writer.int16(version)
   encodeTo(Assignment, Math.min(version, NEWEST), { topics, userData: null }, writer)
@@ -92,6 +92,14 @@ export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Ar
 interface MemberBytes {
   readonly metadata: Uint8Array
   readonly assignment: Uint8Array
+}
+
+/** Whether a consumer joined with a partition that its assignment does not have. */
+export function mustRevoke({ metadata, assignment }: MemberBytes): boolean {
+  const names = (topics: PartitionsByName): string[] =>
+    topics.flatMap(({ topic, partitions }) => partitions.map((partition) => `${topic}-${partition}`))
+  const kept = new Set(names(assignedPartitions(assignment) ?? []))
+  return names(readSubscription(metadata)?.owned ?? []).some((name) => !kept.has(name))
 }
 
 /** The topics that a consumer subscribes to, owns or is assigned, as far as its bytes can be decoded. */

@@ -1,10 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import type { GroupDecisionBuilder, Turn } from '../decision.ts'
 import type { RecordNamed } from '../records/kinds.ts'
-import type { GroupsConfig } from '../config.ts'
-import type { JoinGroupResponse } from '../requests.ts'
+import type { GroupsConfig, TopicsView } from '../config.ts'
+import type { JoinGroupResponse, TopicAccess } from '../requests.ts'
 import type { Rebalance, RebalanceCause, RebalanceReason } from '../shard-interface.ts'
 import { CONSUMER_PROTOCOL } from './consumer-protocol.ts'
+import { Coverage } from './coverage.ts'
 import type { ClassicMember } from './member.ts'
 import { JoinPhase } from './join-phase.ts'
 import { earliestDueMs, expireMembers, expireUnsynced } from './timeouts.ts'
@@ -28,7 +29,7 @@ export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance
  * | Empty               | no members; there may be offsets                 | PreparingRebalance when a member joins                         |
  * | PreparingRebalance  | JoinGroup requests wait until all members joined | CompletingRebalance with a new generation; Empty without members |
  * | CompletingRebalance | SyncGroup requests wait for the leader's one     | Stable, with a record; PreparingRebalance when members change  |
- * | Stable              | members send heartbeats                          | PreparingRebalance when members or subscriptions change        |
+ * | Stable              | members send heartbeats                          | PreparingRebalance when members, subscriptions or topics change |
  *
  * Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows the members of the last record,
  * and the others rejoin. What they cannot correct that way is written before a client is notified: see `writeUnfinished`.
@@ -62,10 +63,12 @@ export class ClassicGroup {
   syncDueMs = Number.POSITIVE_INFINITY
   /** The topics that the members subscribe to; null when they are unknown. */
   private topics: ReadonlySet<string> | null = null
+  private readonly coverage: Coverage
 
-  constructor(config: GroupsConfig, groupId: string) {
+  constructor(config: GroupsConfig, topics: TopicsView, groupId: string) {
     this.config = config
     this.groupId = groupId
+    this.coverage = new Coverage(topics, this.roster)
   }
 
   get members(): number {
@@ -188,6 +191,22 @@ export class ClassicGroup {
 
   // Rebalances
 
+  /** Rebalances if a partition has no owner. Call this at a heartbeat of the leader, which is then there to assign. It writes no record. */
+  checkCoverage(leader: TopicAccess, turn: Turn): void {
+    if (this.state === 'Stable') this.closeGap(this.coverage.requestIfDue(this.topics, leader, turn.nowMs), turn)
+  }
+
+  /** The same without a delay, after the restart of a member whose previous process would have rejoined for that partition. */
+  checkCoverageAfterRestart(member: TopicAccess, turn: Turn): void {
+    if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), turn)
+  }
+
+  private closeGap(detail: string | null, turn: Turn): void {
+    if (detail === null) return
+    this.cause('partitions-changed', null, detail, turn.nowMs)
+    this.prepareRebalance(turn)
+  }
+
   prepareRebalance(turn: Turn): void {
     const { nowMs, out } = turn
     const isInitial = this.state === 'Empty'
@@ -230,6 +249,7 @@ export class ClassicGroup {
 
   private becomeEmpty({ nowMs, out }: Turn): void {
     this.protocol = null
+    this.coverage.assigned(null, nowMs)
     this.needsRebalance = false
     this.write(out)
     this.completeRebalance(nowMs, out)
@@ -263,6 +283,7 @@ export class ClassicGroup {
       return
     }
     this.stateMs = out.dateMs
+    this.coverage.assigned(this.topics, nowMs)
     this.write(out)
     for (const member of this.roster)
       if (this.respondToSync(member, out, ErrorCode.NONE)) this.restartSession(member, nowMs)
@@ -302,7 +323,8 @@ export class ClassicGroup {
 
   /** Writes the group's record with its current state. */
   write(out: GroupDecisionBuilder): void {
-    out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: recorded(this) })
+    const value = recorded(this, this.coverage.requestedHash)
+    out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value })
   }
 
   /**
@@ -313,7 +335,8 @@ export class ClassicGroup {
     const { protocolType, generation, stateMs, roster } = this
     const unfinished = { protocolType, generation, protocol: roster.elected(), stateMs, roster, needsRebalance: true }
     if (!this.isRebalancing || unfinished.protocol === null || mayExceedRecord(unfinished)) return
-    out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: recorded(unfinished) })
+    const value = recorded(unfinished, this.coverage.requestedHash)
+    out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value })
   }
 
   private get isRebalancing(): boolean {
@@ -339,6 +362,7 @@ export class ClassicGroup {
     this.state = value.members.length === 0 ? 'Empty' : 'Stable'
     this.needsRebalance = isUnfinished
     restore(this.roster, value)
+    this.coverage.restore(value.requestedHash)
     this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
   }
 }

@@ -2,7 +2,7 @@ import { beginningOf, ErrorCode } from '@millrace/base'
 import type { Random } from '@millrace/base'
 import type { JoinGroup } from '../requests.ts'
 import type { Turn } from '../decision.ts'
-import { subscribedTopics } from './consumer-protocol.ts'
+import { mustRevoke, subscribedTopics } from './consumer-protocol.ts'
 import type { ClassicGroup } from './group.ts'
 import { ClassicMember, termsOf } from './member.ts'
 import { joined, joinFailed } from './responses.ts'
@@ -137,7 +137,8 @@ function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMembe
 
 /**
  * A static member that restarts joins without a member id and replaces its previous incarnation, which is fenced. No rebalance
- * is needed while the group is stable, and its protocol and the topics of the member stay the same.
+ * is needed while the group is stable, and its protocol and the topics of the member stay the same. But the new process does not know
+ * that the old one had to rejoin: as the leader for new partitions, or to pass on those that it revoked.
  */
 function replaceStatic(
   group: ClassicGroup,
@@ -156,10 +157,12 @@ function replaceStatic(
   member.synced = old.synced
   group.roster.replace(old, member)
   group.restartSession(member, nowMs)
+  const leads = group.roster.leader === memberId
+  if (leads || mustRevoke({ metadata: old.metadata(group.protocol), assignment: old.assignment }))
+    group.checkCoverageAfterRestart(request, turn)
   const isSame = subscriptionOf(group, member) === subscribed
   if (group.state === 'Stable' && group.roster.elected() === group.protocol && isSame) {
     group.write(out)
-    const leads = group.roster.leader === memberId
     const response = request.supportsSkippingAssignment
       ? { ...joined(group, member), skipAssignment: leads }
       : // A member that sees its own id as the leader would compute a new assignment.

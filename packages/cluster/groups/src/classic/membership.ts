@@ -35,15 +35,16 @@ function syncProblem(group: ClassicGroup, request: SyncGroup): ErrorCode {
 
 /** Heartbeat, all versions. */
 export function heartbeat(group: ClassicGroup, request: Heartbeat, turn: Turn): void {
-  turn.out.answer(group.groupId, request.reply, { error: heartbeatOutcome(group, request, turn.nowMs) })
+  turn.out.answer(group.groupId, request.reply, { error: heartbeatOutcome(group, request, turn) })
 }
 
-function heartbeatOutcome(group: ClassicGroup, request: Heartbeat, nowMs: number): ErrorCode {
+function heartbeatOutcome(group: ClassicGroup, request: Heartbeat, turn: Turn): ErrorCode {
   const error = group.roster.check(request.memberId, request.groupInstanceId)
   const member = group.roster.get(request.memberId)
   if (error !== ErrorCode.NONE || member === null) return error
   if (request.generation !== group.generation) return ErrorCode.ILLEGAL_GENERATION
-  if (!member.isNew) group.restartSession(member, nowMs)
+  if (!member.isNew) group.restartSession(member, turn.nowMs)
+  if (group.roster.leader === member.memberId) group.checkCoverage(request, turn)
   return group.state === 'PreparingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 

@@ -10,16 +10,27 @@ type Recorded = ValueOf<'groupMetadata'>
 type RecordedMember = Recorded['members'][number]
 
 /** The durable part of a classic group. */
-interface Durable extends Omit<Recorded, 'leader' | 'members'> {
+interface Durable extends Omit<Recorded, 'leader' | 'members' | 'requestedHash'> {
   readonly roster: Roster
   readonly needsRebalance: boolean
 }
 
 /** The value of the group's record. */
-export function recorded({ protocolType, generation, protocol, stateMs, roster, needsRebalance }: Durable): Recorded {
+export function recorded(
+  { protocolType, generation, protocol, stateMs, roster, needsRebalance }: Durable,
+  requestedHash: number | undefined,
+): Recorded {
   const members = Array.from(roster, (member) => recordedMember(member, protocol))
   const leader = needsRebalance ? null : roster.leader
-  return { protocolType, generation, protocol, leader, stateMs, members }
+  return {
+    protocolType,
+    generation,
+    protocol,
+    leader,
+    stateMs,
+    members,
+    ...(requestedHash !== undefined && { requestedHash }),
+  }
 }
 
 function recordedMember(member: ClassicMember, protocol: string | null): RecordedMember {

@@ -10,6 +10,7 @@ const TOPIC_ID = 'topic.id'
 const UNREAD_MS = 'unread.ms'
 /** One header for each protocol of a member that has several: its position in the record, a space, and the name. */
 const PROTOCOL = 'protocol'
+const REQUESTED_HASH = 'requested.hash'
 
 // Every runtime has them, but the types of a pure package do not.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array }
@@ -24,6 +25,8 @@ export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
     const headers = record.value.members.flatMap(({ protocols = [] }, at) =>
       protocols.map((name) => header(PROTOCOL, `${at} ${name}`)),
     )
+    const { requestedHash } = record.value
+    if (requestedHash !== undefined) headers.push(header(REQUESTED_HASH, String(requestedHash)))
     return { ...encodeGroupRecord(record), headers }
   }
   if (record.name !== 'offsetCommit' || record.value === null) return encodeGroupRecord(record)
@@ -67,7 +70,8 @@ function groupWith(group: ValueOf<'groupMetadata'>, headers: readonly Coordinato
     const protocols = byMember.get(at)?.map((text) => text.slice(text.indexOf(' ') + 1))
     return protocols?.includes(group.protocol ?? '') === true ? { ...member, protocols } : member
   })
-  return { ...group, members }
+  const hash = firstText(headers, REQUESTED_HASH)
+  return { ...group, members, ...(/^\d{1,16}$/.test(hash) && { requestedHash: Number(hash) }) }
 }
 
 function header(key: string, text: string): CoordinatorHeader {

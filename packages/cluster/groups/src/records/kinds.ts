@@ -264,6 +264,8 @@ interface OffsetValue extends TypeOf<typeof OffsetCommitValue> {
 type StoredGroup = TypeOf<typeof GroupMetadataValue>
 
 interface GroupValue extends StoredGroup {
+  /** The hash of the topics for which the coordinator has requested a rebalance, if that left partitions unassigned. */
+  readonly requestedHash?: number
   /** `protocols` has the names of all that a member supports, if there are several. */
   readonly members: readonly (StoredGroup['members'][number] & { readonly protocols?: readonly string[] })[]
 }

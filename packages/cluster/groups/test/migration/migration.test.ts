@@ -466,3 +466,20 @@ describe('when the last member of the consumer protocol leaves a group', () => {
     expect(harness.state).toBe('Stable')
   })
 })
+
+test.each([[[]], [[0]], [[0xff, 0xff]]])(
+  'a group becomes classic although a subscription for its protocol is %j',
+  (bytes) => {
+    const harness = new MigrationHarness()
+    harness.topics.set('t', 4)
+    harness.beat('m')
+    harness.joinNew()
+    const protocols = [
+      { name: 'custom', metadata: subscription(['t']) },
+      { name: 'range', metadata: Uint8Array.from(bytes) },
+    ]
+    harness.joinNew({ protocols })
+    expect(harness.beat('m', -1).error).toBe(ErrorCode.NONE)
+    expect([harness.type, harness.state]).toEqual(['classic', 'PreparingRebalance'])
+  },
+)

@@ -8,7 +8,6 @@ import { compacted } from '../shard-harness.ts'
 import { assigned, assignmentOf, subscriptionOf } from '../consumer-bytes.ts'
 import { MigrationHarness } from './migration-harness.ts'
 
-const PARTITIONS = 6
 const MODERN_SESSION_MS = 45_000
 
 /**
@@ -30,6 +29,8 @@ abstract class Consumer {
   /** Takes the next step. Every request gets a response at once, except for a JoinGroup that waits. */
   abstract act(): void
   abstract leave(): void
+  /** Another process takes over, with the same instance id if there is one. */
+  abstract restart(): void
   protected abstract readonly sessionMs: number
   protected abstract forget(): void
 
@@ -49,11 +50,13 @@ abstract class Consumer {
 /** A consumer that uses the consumer protocol. */
 class Modern extends Consumer {
   readonly memberId: string
+  private readonly instanceId: string | null
   protected readonly sessionMs = MODERN_SESSION_MS
   private epoch = 0
 
-  constructor(world: World, memberId: string) {
+  constructor(world: World, memberId: string, instanceId: string | null) {
     super(world)
+    this.instanceId = instanceId
     this.memberId = memberId
   }
 
@@ -61,7 +64,10 @@ class Modern extends Consumer {
     const { harness, topicId } = this.world
     const owned = [{ topicId, partitions: [...this.owned] }]
     const said = { topicNames: ['t'], rebalanceTimeoutMs: REBALANCE_MS, owned: this.epoch === 0 ? [] : owned }
-    const { error, memberEpoch, assignment } = harness.beat(this.memberId, this.epoch, said)
+    const { error, memberEpoch, assignment } = harness.beat(this.memberId, this.epoch, {
+      ...said,
+      instanceId: this.instanceId,
+    })
     this.heardMs = this.world.nowMs
     if (error !== ErrorCode.NONE) return this.giveUp()
     this.epoch = memberEpoch
@@ -78,6 +84,12 @@ class Modern extends Consumer {
     this.giveUp()
   }
 
+  restart(): void {
+    const { memberId, instanceId } = this
+    if (this.epoch > 0 && instanceId !== null) this.world.harness.beat(memberId, -2, { instanceId })
+    this.giveUp()
+  }
+
   protected forget(): void {
     this.epoch = 0
   }
@@ -85,18 +97,20 @@ class Modern extends Consumer {
 
 /**
  * A consumer that uses the classic protocol. Before it joins again it revokes all partitions (eager) or only those it
- * must (cooperative).
+ * must (cooperative). As the leader it does not watch for new partitions, so the coordinator must notice them.
  */
 class Classic extends Consumer {
   protected readonly sessionMs = SESSION_MS
   private readonly isCooperative: boolean
+  private readonly instanceId: string | null
   private memberId = ''
   private generation = -1
   private joining: Asked<JoinGroupResponse> | null = null
   private syncing: Asked<SyncGroupResponse> | null = null
 
-  constructor(world: World, isCooperative: boolean) {
+  constructor(world: World, isCooperative: boolean, instanceId: string | null) {
     super(world)
+    this.instanceId = instanceId
     this.isCooperative = isCooperative
   }
 
@@ -113,7 +127,7 @@ class Classic extends Consumer {
     const { memberId } = this
     const owned = this.isCooperative ? [...this.owned] : []
     const protocols = [{ name: 'range', metadata: subscriptionOf(['t'], { t: owned }) }]
-    this.joining = this.world.harness.join({ memberId, protocols })
+    this.joining = this.world.harness.join({ memberId, groupInstanceId: this.instanceId, protocols })
     this.askedNow(this.joining)
     this.awaitJoin(this.joining)
   }
@@ -184,6 +198,11 @@ class Classic extends Consumer {
     this.giveUp()
   }
 
+  restart(): void {
+    this.giveUp()
+    this.join()
+  }
+
   protected forget(): void {
     this.memberId = ''
     this.generation = -1
@@ -194,7 +213,8 @@ class Classic extends Consumer {
 
 class World {
   readonly harness = new MigrationHarness({ initialRebalanceDelayMs: 500 })
-  readonly topicId = this.harness.topics.set('t', PARTITIONS)
+  private partitions = 6
+  readonly topicId = this.harness.topics.set('t', this.partitions)
   readonly consumers: Consumer[] = []
   readonly types = new Set<string>()
   private made = 0
@@ -206,8 +226,14 @@ class World {
   join(at: number): void {
     if (this.consumers.length >= 5) return
     const isModern = at % 3 === 0
-    this.consumers.push(isModern ? new Modern(this, `m${this.made++}`) : new Classic(this, at % 3 === 1))
+    const name = `m${this.made++}`
+    const instanceId = at > 25 ? name : null
+    this.consumers.push(isModern ? new Modern(this, name, instanceId) : new Classic(this, at % 3 === 1, instanceId))
     this.consumers.at(-1)?.act()
+  }
+
+  addPartition(): void {
+    this.harness.topics.set('t', ++this.partitions)
   }
 
   pick(at: number): Consumer | undefined {
@@ -245,7 +271,7 @@ class World {
     for (const { memberId, metadata } of members)
       for (const partition of ownedIn(metadata)) owners.set(partition, memberId)
     const shares = new Map(members.map(({ memberId }) => [memberId, [] as number[]]))
-    for (let partition = 0; partition < PARTITIONS; partition++) {
+    for (let partition = 0; partition < this.partitions; partition++) {
       const { memberId } = members[partition % Math.max(1, members.length)] ?? { memberId: '' }
       const owner = owners.get(partition)
       if (owner === undefined || owner === memberId) shares.get(memberId)?.push(partition)
@@ -271,7 +297,7 @@ class World {
     }
     const { state, type } = this.harness
     const owned = this.consumers.reduce((sum, consumer) => sum + consumer.owned.size, 0)
-    assert(owned === (this.consumers.length === 0 ? 0 : PARTITIONS), `${owned} partitions have an owner`)
+    assert(owned === (this.consumers.length === 0 ? 0 : this.partitions), `${owned} partitions have an owner`)
     assert(this.consumers.length === 0 || state === 'Stable', `the group is not stable: ${state}`)
     const isClassic = this.consumers.every((consumer) => consumer instanceof Classic)
     assert(this.consumers.length === 0 || type === (isClassic ? 'classic' : 'consumer'), `the group is ${type}`)
@@ -289,6 +315,8 @@ const STEPS: Readonly<Record<string, (world: World, at: number) => void>> = {
   late: (world, at) => world.pass(8000, at % 8),
   leave: (world, at) => world.leave(at),
   vanish: (world, at) => world.vanish(at),
+  restart: (world, at) => world.pick(at)?.restart(),
+  grow: (world) => world.addPartition(),
   reload: (world, at) => world.reload(at % 2 === 0),
 }
 
@@ -324,6 +352,10 @@ test('in a group with random members of both protocols, no partition has two own
         STEPS[kind]?.(world, at)
         world.check()
       }
+      world.comeToRest()
+      // In a group at rest, no rebalance that is under way picks the new partition up.
+      world.addPartition()
+      for (const [kind, at] of all.slice(0, 2)) STEPS[kind]?.(world, at)
       world.comeToRest()
       for (const type of world.types) types.add(type)
     }),

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { assignment } from '../consumer-bytes.ts'
 import { encodeGroupRecord } from '../../src/index.ts'
 import { ShardHarness } from '../shard-harness.ts'
 import type { JoinGroupResponse } from '../shapes.ts'
@@ -255,9 +256,12 @@ class Readers {
     const { harness, members } = this
     const topics = [...members.keys()].toSorted((a, b) => Number(b === first) - Number(a === first))
     const joins = topics.map((topic) => harness.join({ memberId: members.get(topic)?.memberId ?? '', topics: [topic] }))
+    const assignments = Object.fromEntries(
+      [...members].map(([topic, { memberId }]) => [memberId, assignment({ [topic]: [0] })]),
+    )
     for (const [at, { response }] of joins.entries()) {
       members.set(topics[at] as string, { ...response })
-      harness.sync(response)
+      harness.sync(response, assignments)
     }
   }
 }
