@@ -383,3 +383,21 @@ test('an id that was not used for a week is removed, and one with an open transa
   expect([...coordinator.log.values()]).toMatchObject([{ value: null }])
   expect(coordinator.machine.nextDueMs).toBe(Infinity)
 })
+
+test.each(['the same', 'a new'])(
+  'a producer that is replaced during the abort after its timeout is fenced at %s coordinator',
+  (which) => {
+    const coordinator = new Coordinator()
+    const old = coordinator.init(undefined, 5 * SECOND)
+    coordinator.add(old)
+    coordinator.tick(10 * SECOND)
+    const { written } = coordinator
+    for (let retry = 0; retry < 3; retry++) expect(coordinator.init().error).toBe(CONCURRENT_TRANSACTIONS)
+    expect(coordinator.written).toBe(written + 1)
+    if (which === 'a new') coordinator.failOver()
+    coordinator.writeMarkers()
+    expect(coordinator.end(old, false).error).toBe(PRODUCER_FENCED)
+    expect(coordinator.init(old).error).toBe(PRODUCER_FENCED)
+    expect(coordinator.init().error).toBe(NONE)
+  },
+)

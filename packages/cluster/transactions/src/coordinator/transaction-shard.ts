@@ -192,9 +192,15 @@ class Shard implements TransactionShard {
       // The producer has begun a transaction in its current epoch, so it has received the response. This request was delayed, and nobody waits for it.
       if (isRetry) return refused(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
-    }
+    } else if (!isKnown && transaction.isAbortingWithoutFence) this.fence(transaction, out)
     // The client retries, and gets its epoch when the markers are written.
     return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
+  }
+
+  /** Denies the producer the epoch of the abort that is under way. The record supersedes a request for markers that still waits, so that is repeated. */
+  private fence(transaction: Transaction, out: Out): void {
+    this.change(transaction, { replacedEpoch: -1 }, out)
+    this.askForMarkers(transaction, out)
   }
 
   /** A producer that sends an identity has used the transactional id before it expired. */

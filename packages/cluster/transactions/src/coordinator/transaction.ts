@@ -89,6 +89,11 @@ export class Transaction implements TransactionView {
     return status === TransactionStatus.PrepareCommit || status === TransactionStatus.PrepareAbort
   }
 
+  /** An abort has bumped the epoch, and the producer would get the new one if it asked. */
+  get isAbortingWithoutFence(): boolean {
+    return this.current.status === TransactionStatus.PrepareAbort && !this.keepsEpoch && this.replacedEpoch !== -1
+  }
+
   /** The next transaction needs another producer id. */
   get isExhausted(): boolean {
     return this.current.producerEpoch >= LAST_EPOCH
