@@ -2,6 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { Acknowledgement } from '@millrace/broker'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
+import { clientError } from './share-response.ts'
 import type { RequestedTopics, SessionPartition, ShareSession } from './share-session.ts'
 
 const GAP = 0
@@ -83,7 +84,7 @@ export class Acknowledgements {
     }
     this.pending++
     reader.acknowledge(batches, (error) => {
-      outcomes.set(partition, outcomeOf(error))
+      outcomes.set(partition, outcomeOf(clientError(this.services, partition, error)))
       if (--this.pending === 0 && this.onCommitted !== null) this.exchange.connection.guard(this.onCommitted)
     })
   }

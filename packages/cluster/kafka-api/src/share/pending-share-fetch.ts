@@ -4,6 +4,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import { maxResponseBytes } from '../fetch/fetch-memory.ts'
 import type { Services } from '../services.ts'
 import { Deadline } from '../timing-wheel.ts'
+import { clientError } from './share-response.ts'
 import type { SessionFetch, SessionPartition, ShareSession } from './share-session.ts'
 
 export interface ShareFetchLimits {
@@ -197,7 +198,8 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   }
 
   /** A client that already knows the error waits for it, or it would fetch in a tight loop for as long as the error lasts. */
-  private fail(partition: SessionPartition, error: ErrorCode): void {
+  private fail(partition: SessionPartition, cause: ErrorCode): void {
+    const error = clientError(this.services, partition, cause)
     // Clients expect this error only for a whole request, and get it for their next one.
     if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
     else this.errors.set(partition, error)

@@ -41,6 +41,16 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
   }
 }
 
+/**
+ * The error as a client gets it. A failed disk matters only while this broker is the leader: Java's share consumer, since
+ * 4.4, retries KAFKA_STORAGE_ERROR at the same broker, whatever the metadata says.
+ */
+export function clientError({ broker }: Services, { topicId, index }: SessionPartition, error: ErrorCode): ErrorCode {
+  if (error !== ErrorCode.KAFKA_STORAGE_ERROR) return error
+  const isLeader = broker.image.partition(topicId, index)?.leader === broker.config.nodeId
+  return isLeader ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
+}
+
 /** The leader to which the client should turn after these errors, if one is known to be alive (KIP-951). */
 export function leaderHint(
   { broker }: Services,

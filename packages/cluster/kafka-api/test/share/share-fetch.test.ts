@@ -255,3 +255,18 @@ test('a session belongs to the principal that opened it', () => {
   expect(first.states).toEqual(['a'])
   expect(one.fetch().errorCode).toBe(ErrorCode.NONE)
 })
+
+test('a broker whose disk has failed names the new leader as soon as there is one', () => {
+  const { first, member, broker } = scene()
+  const one = member('a')
+  const accepted = { 0: [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] }
+  one.fetch({ 0: [] })
+  first.error = ErrorCode.KAFKA_STORAGE_ERROR
+  expect(one.fetch().responses).toMatchObject([{ partitions: [{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }] }])
+  broker.image.addBroker(2)
+  broker.image.addTopic('jobs', [{ leader: 2, leaderEpoch: 6 }])
+  const moved = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2, leaderEpoch: 6 } }
+  const expected = { responses: [{ partitions: [moved] }], nodeEndpoints: [{ nodeId: 2 }] }
+  expect(one.fetch({}, { maxWaitMs: 500 })).toMatchObject(expected)
+  expect(one.acknowledge(accepted)).toMatchObject(expected)
+})
