@@ -151,6 +151,24 @@ it('prints where the copies end when the source is lost, and does not make up wh
   )
 })
 
+it('does not count the records of a transaction that the promotion aborts as present', async () => {
+  await source.client.admin.createTopic({ name: 'open' })
+  await source.send('open', [{ value: 'kept' }])
+  await migrate('start', 'open')
+  await source.client.producer({ transactionalId: 'shop' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 'open', value: 'aborted here' })
+    await expect
+      .poll(() => target.client.admin.partitionOffsets([{ topic: 'open', partition: 0 }], 'latest'))
+      .toEqual([2])
+    const lost = ['promote', '--source-is-lost', 'open']
+    expect(jsonLines(await without(...lost, '--dry-run', '--json'))).toMatchObject([{ ends: [2], stableEnds: [1] }])
+    expect((await without(...lost)).stdout).toMatch(
+      /offsets: 0:1\nopen: the promotion aborts open transactions.* up to 0:2,/,
+    )
+  })
+  expect(await target.records('open')).toHaveLength(1)
+})
+
 it('shows what the nodes know when the source does not answer', async () => {
   await source.client.admin.createTopic({ name: 'alone' })
   await migrate('start', 'alone')

@@ -176,12 +176,16 @@ function lossBy({ missing, behindMs }: CopyState, askedMs: number): Pick<Loss, '
   return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - RESPONSE_MS).toISOString() }
 }
 
-function lossText({ topic, ends, logEnds, isSettled, missing, since }: Loss): string {
+function lossText({ topic, ends, logEnds, stableEnds, isSettled, missing, since }: Loss): string {
   const amount =
     missing === null
       ? 'the nodes do not know how much is missing'
       : `${countOf(missing, 'record')} known to be missing, and any that the source received after ${since}`
-  const text = `${topic}: ${amount}. The partitions have all records below these offsets: ${offsetList(ends)}\n`
+  const aborted =
+    stableEnds === undefined
+      ? ''
+      : `${topic}: the promotion aborts open transactions, which the source may have committed. Other records stay up to ${offsetList(ends)}, so check for duplicates if you send records again.\n`
+  const text = `${topic}: ${amount}. The partitions have all records below these offsets: ${offsetList(stableEnds ?? ends)}\n${aborted}`
   if (isSettled) return text
   return `${text}${topic}: these ends are not settled. Records may still appear up to the ends of the leaders' logs: ${offsetList(logEnds)}. Start the brokers that are down, and check the offsets before you send records again.\n`
 }

@@ -235,3 +235,18 @@ test('a promotion is made, but unfinished, if open transactions cannot be asked 
     isUnfinished: true,
   })
 })
+
+test('the group with the empty id is left out with a note, in a dry run too', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  const offsets = [[{ ...ORDERS, offset: 1, leaderEpoch: -1, metadata: '', copies: 0, isPending: false }]]
+  const source = replacing(sites.source, {
+    list: async () => [{ groupId: '', protocolType: '', state: 'Empty', type: 'classic' }],
+    offsetsOfAll: async () => offsets,
+    markedOffsets: async () => offsets,
+  })
+  const noted = { problems: [], groups: [], note: expect.stringContaining('the empty id are not copied') }
+  expect(await promote(source, sites.target, { ...AT_ONCE, isDryRun: true })).toMatchObject(noted)
+  expect(await promote(source, sites.target, AT_ONCE)).toMatchObject({ ...noted, promoted: ['orders'] })
+})

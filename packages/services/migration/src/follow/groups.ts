@@ -18,6 +18,27 @@ const LAST_PASSES = 3
 const TOO_EARLY =
   'its consumers started here before its offsets were copied: stop them, delete its offsets here, and wait until it is ready'
 
+/** Kafka stores the commits of old consumers without `group.id` under the empty id, which this cluster rejects. */
+export const UNNAMED_GROUP = {
+  problem: 'The offsets of the group with the empty id are not copied.',
+  fix: 'If its consumers still run, give them a group.id, and set its offsets here: millrace group reset-offsets.',
+}
+
+export function isUnnamed({ groupId }: GroupListing): boolean {
+  return groupId === ''
+}
+
+/** The groups of the source whose offsets this cluster can have. */
+export async function copyableGroups({ admin }: Client): Promise<readonly GroupListing[]> {
+  return (await admin.groups.list({ types: GROUPS_WITH_OFFSETS })).filter((group) => !isUnnamed(group))
+}
+
+/** Tells the operator what `copyableGroups` leaves out; null if nothing. */
+export async function skippedGroupsNote({ admin }: Client): Promise<string | null> {
+  const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+  return groups.some(isUnnamed) ? `${UNNAMED_GROUP.problem} ${UNNAMED_GROUP.fix}` : null
+}
+
 export interface CopiedGroups {
   /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
   readonly copied: readonly string[]
@@ -91,7 +112,7 @@ async function copyOnce(
   { source, target, topics }: Clusters,
   isRenewal: boolean,
 ): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
-  const ids = (await source.admin.groups.list({ types: GROUPS_WITH_OFFSETS })).map(({ groupId }) => groupId)
+  const ids = (await copyableGroups(source)).map(({ groupId }) => groupId)
   // In this order, so that a copy only replaces an offset that was read from the source before it.
   const present = await offsetsHere(target, ids)
   const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))

@@ -3,7 +3,7 @@ import { COPIED_IDS } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
 import { type AccessProblem, checkAccess, copyAccess } from '../follow/access.ts'
-import { copyLastOffsets, copyOffsets, unlistedGroups } from '../follow/groups.ts'
+import { copyLastOffsets, copyOffsets, skippedGroupsNote, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
 import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
 import { isUnknownSetting } from './identity.ts'
@@ -52,9 +52,13 @@ export async function promote(source: Client, target: Client, options: PromoteOp
     () => done,
     ({ message }: Error) => {
       const note = `Run this again, or read_committed consumers may stall. Open transactions could not be aborted: ${message}`
-      return { ...done, note: done.note === null ? note : `${done.note} ${note}`, isUnfinished: true }
+      return { ...done, note: joinNotes(done.note, note), isUnfinished: true }
     },
   )
+}
+
+function joinNotes(first: string | null, second: string | null): string | null {
+  return first === null || second === null ? (first ?? second) : `${first} ${second}`
 }
 
 async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
@@ -73,9 +77,10 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     ...(await obstacles(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
+  const skipped = await skippedGroupsNote(source)
   if (problems.length > 0 || isDryRun) {
     const { blocking, note } = sorted(await checkAccess(clusters), ignoresAclErrors)
-    return { ...NOTHING, problems: [...problems, ...blocking], note }
+    return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
   // After the checks, which a wrong source fails unless its topics are empty: its ACLs would stay here for ever.
   const { blocking, note } = sorted((await copyAccess(clusters)).problems, ignoresAclErrors)
@@ -86,7 +91,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
   if (late.length > 0) return { ...NOTHING, problems: late }
   await end(target, topics, last.ends)
-  return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
+  return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note: joinNotes(skipped, note) }
 }
 
 /** Nothing copies ACLs and quotas after the last promotion. */

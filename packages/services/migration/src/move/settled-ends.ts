@@ -5,10 +5,12 @@ import type { MovedTopic } from './moved-topics.ts'
 
 /** Where the partitions of a copy end here; null without a leader. */
 export interface CopyEnds {
-  /** The high watermarks: all records below them stay. */
+  /** The high watermarks: all records below them stay, but those of open transactions are aborted. */
   readonly ends: readonly (number | null)[]
   /** The ends of the leaders' logs. Records from the high watermark on appear when they are replicated, and may be lost with their leader. */
   readonly logEnds: readonly (number | null)[]
+  /** The last stable offsets, if one differs from `ends`: a transaction is open from there on, which a promotion aborts. */
+  readonly stableEnds?: readonly (number | null)[]
   /** Every partition has a leader, and its two ends are the same. */
   readonly isSettled: boolean
 }
@@ -35,9 +37,13 @@ async function copyEnds({ admin }: Client, topics: readonly MovedTopic[]): Promi
   const places = partitionsOf(topics).map(ownPlace)
   // In this order, so that a record that comes in between does not go unnoticed.
   const watermarks = [...(await admin.partitionOffsets(places, 'latest'))]
+  const lastStable = [...(await admin.partitionOffsets(places, 'last-stable'))]
   const ofLogs = [...(await admin.partitionOffsets(places, 'log-end'))]
   return topics.map(({ partitions }) => {
     const [ends, logEnds] = [watermarks.splice(0, partitions), ofLogs.splice(0, partitions)]
-    return { ends, logEnds, isSettled: ends.every((end, at) => end !== null && end === logEnds[at]) }
+    const stableEnds = lastStable.splice(0, partitions)
+    const isSettled = ends.every((end, at) => end !== null && end === logEnds[at] && stableEnds[at] !== null)
+    const hasOpenTransaction = stableEnds.some((stable, at) => stable !== null && stable < (ends[at] ?? 0))
+    return { ends, logEnds, ...(hasOpenTransaction && { stableEnds }), isSettled }
   })
 }

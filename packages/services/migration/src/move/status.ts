@@ -1,6 +1,6 @@
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
-import { GROUPS_WITH_OFFSETS, isOwn, offsetsHere, type OffsetsHere } from '../follow/groups.ts'
+import { copyableGroups, isOwn, offsetsHere, type OffsetsHere } from '../follow/groups.ts'
 import { endsOf, nameOf, origins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
@@ -104,8 +104,8 @@ function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: Of
 }
 
 /** Kafka before 2.6 lists groups without their states. */
-async function groupsWithStates({ admin }: Client): Promise<readonly Pick<GroupListing, 'groupId' | 'state'>[]> {
-  const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+async function groupsWithStates(source: Client): Promise<readonly Pick<GroupListing, 'groupId' | 'state'>[]> {
+  const groups = await copyableGroups(source)
   if (groups.every(({ state }) => state !== '')) return groups
-  return admin.groups.describe(groups.map(({ groupId }) => groupId))
+  return source.admin.groups.describe(groups.map(({ groupId }) => groupId))
 }

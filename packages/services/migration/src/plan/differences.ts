@@ -1,6 +1,6 @@
 import type { ConfigEntry } from '@millrace/client'
 import { AUTHORIZER_CLASSES, BROKER_KEYS, parseBoolean, parseList, type Properties } from '@millrace/settings'
-import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
+import { GROUPS_WITH_OFFSETS, isUnnamed, UNNAMED_GROUP } from '../follow/groups.ts'
 import { valuesOf } from '../move/moved-topics.ts'
 import { about, attend, type PlanNote } from './notes.ts'
 import type { SourceView } from './source.ts'
@@ -190,6 +190,7 @@ function aboutGroups({ groups, configuredGroups }: Compared): readonly PlanNote[
           'Start their applications here with group.protocol=classic.',
         ),
     ),
+    ...(groups?.some(isUnnamed) === true ? [attend(UNNAMED_GROUP.problem, UNNAMED_GROUP.fix)] : []),
     ...about(configuredGroups, (list) =>
       attend(`The settings of these groups are not copied: ${list}.`, 'Set them here with millrace group alter.'),
     ),

@@ -9,7 +9,7 @@ import {
 } from '@millrace/client'
 import { listAcls } from '../authorization.ts'
 import { outcomes } from '../clusters.ts'
-import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
+import { GROUPS_WITH_OFFSETS, isUnnamed } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
 import { about, attend, blocks, type PlanNote } from './notes.ts'
 
@@ -68,6 +68,7 @@ export async function lookAt(source: Client): Promise<SourceView> {
 /** Describe on the cluster lists all groups, but does not grant access to their offsets. It is then unknown whether they read the copied topics. */
 export async function closedGroups({ admin }: Client, { groups }: SourceView): Promise<readonly PlanNote[]> {
   const ids = (groups ?? [])
+    .filter((group) => !isUnnamed(group))
     .filter(({ type }) => type === '' || GROUPS_WITH_OFFSETS.includes(type.toLowerCase()))
     .map(({ groupId }) => groupId)
   const offsets = await outcomes(admin.groups.offsetsOfAll(ids))
