@@ -11,10 +11,10 @@ const JOSE = 'org.bitbucket.b_c:jose4j:0.9.6'
 export const JAVA_OPTIONS = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
 /** Checks that Java and Maven are installed. Returns a message if something is missing. */
-export async function missingJava(needs: { compiler?: boolean; jars: boolean }): Promise<string | null> {
+export async function missingJava(needs: { compiler?: boolean } = {}): Promise<string | null> {
   if (!(await has('java', '-version'))) return 'java is not installed'
   if (needs.compiler === true && !(await has('javac', '-version'))) return 'javac (a JDK) is not installed'
-  return !needs.jars || (await has('mvn', '--version')) ? null : 'mvn, which downloads the jars, is not installed'
+  return (await has('mvn', '--version')) ? null : 'mvn, which downloads the jars, is not installed'
 }
 
 /** Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache, and compiles `sources` there. */
@@ -46,7 +46,7 @@ function sourcesIn(folder: string): string[] {
 
 function javaClient(version: string, mainClass: string, folders: readonly string[]): ClientSpec['install'] {
   return async () => {
-    const missing = await missingJava({ compiler: true, jars: true })
+    const missing = await missingJava({ compiler: true })
     if (missing !== null) return missing
     // Without a binding for slf4j the library prints only one message.
     const artifacts = [`org.apache.kafka:kafka-clients:${version}`, JACKSON, JOSE, 'org.slf4j:slf4j-nop:1.7.36']
@@ -67,9 +67,9 @@ export const java39: ClientSpec = {
 
 export const java4: ClientSpec = {
   name: 'java-4',
-  version: '4.3.1',
+  version: '4.4.0',
   limitations: {},
   unsupported: {},
   shareGroups: 'also',
-  install: javaClient('4.3.1', 'ShareAdapter', ['java', 'java-share']),
+  install: javaClient('4.4.0', 'ShareAdapter', ['java', 'java-share']),
 }

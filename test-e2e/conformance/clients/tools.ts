@@ -1,4 +1,4 @@
-// Apache Kafka's command line tools, from KAFKA_LIBS or downloaded with Maven.
+// Apache Kafka's command line tools, downloaded with Maven.
 import { join } from 'node:path'
 import type { ClientSpec } from '../core/client.ts'
 import { runProgram } from '../core/install.ts'
@@ -7,12 +7,12 @@ import type { ToolRunner } from '../core/test-context.ts'
 import { JAVA_OPTIONS, jars, missingJava } from './java-clients.ts'
 import { ToolsAdapter } from './tools-adapter.ts'
 
-const VERSION = '4.3.1'
+const VERSION = '4.4.0'
 const TOOLS = 'org.apache.kafka.tools'
 const CLASSES: Readonly<Record<string, string>> = {
   'broker-api-versions': `${TOOLS}.BrokerApiVersionsCommand`,
   cluster: `${TOOLS}.ClusterTool`,
-  configs: 'kafka.admin.ConfigCommand',
+  configs: `${TOOLS}.ConfigCommand`,
   'console-consumer': `${TOOLS}.consumer.ConsoleConsumer`,
   'console-producer': `${TOOLS}.ConsoleProducer`,
   'console-share-consumer': `${TOOLS}.consumer.ConsoleShareConsumer`,
@@ -81,11 +81,10 @@ export const tools: ClientSpec = {
     'transaction-offsets': NO_TRANSACTIONS,
   },
   install: async () => {
-    const given = process.env['KAFKA_LIBS'] ?? ''
-    const missing = await missingJava({ jars: given === '' })
+    const missing = await missingJava()
     if (missing !== null) return missing
     const artifacts = [`org.apache.kafka:kafka_2.13:${VERSION}`, `org.apache.kafka:kafka-tools:${VERSION}`]
-    const libs = given === '' ? join(await jars(`tools-${VERSION}`, artifacts), 'lib') : given
+    const libs = join(await jars(`tools-${VERSION}`, artifacts), 'lib')
     const withLogin =
       (login?: Login): ToolCommand =>
       (name, args) => ({
