@@ -8,6 +8,8 @@ import { RecordReader } from './record-reader.ts'
 /** The limits of the topic and the request. Milliseconds and bytes; `LONG_MAX` or `Infinity` for no limit. */
 export interface ProduceRules {
   readonly maxMessageBytes: number
+  /** For each record of a compressed batch; undefined for no limit. */
+  readonly maxDecompressedMessageBytes?: number | undefined
   readonly segmentBytes: number
   /** `cleanup.policy` contains compact: every record needs a key. */
   readonly compacted: boolean
@@ -134,7 +136,7 @@ function timestampProblem(timestamp: number, rules: ProduceRules, nowMs: number)
 }
 
 /**
- * Checks the records of a batch that `checkProducedBatch` accepted: their count, offset deltas and timestamps, and their keys if the topic
+ * Checks the records of a batch that `checkProducedBatch` accepted: their count, sizes, offset deltas and timestamps, and their keys if the topic
  * is compacted. `section` is the decompressed records section. Never throws.
  */
 export function checkProducedRecords(
@@ -144,19 +146,27 @@ export function checkProducedRecords(
   nowMs: number,
 ): RecordsVerdict {
   try {
-    return walkRecords(new RecordReader(batch, 0, section), rules, nowMs)
+    return walkRecords(batch, section, rules, nowMs)
   } catch (error) {
     if (error instanceof InvalidBatch) return { error: error.code, message: error.message }
     throw error
   }
 }
 
-function walkRecords(reader: RecordReader, rules: ProduceRules, nowMs: number): RecordsVerdict {
+function walkRecords(batch: Uint8Array, section: Uint8Array, rules: ProduceRules, nowMs: number): RecordsVerdict {
+  const reader = new RecordReader(batch, 0, section)
+  const maxBytes = header.codec(batch, 0) === 'none' ? Infinity : (rules.maxDecompressedMessageBytes ?? Infinity)
   const problems = new RecordProblems()
   let maxTimestamp = NO_TIMESTAMP
   for (let index = 0; reader.next(); index++) {
     if (reader.offsetDelta !== index)
       return { error: ErrorCode.INVALID_RECORD, message: `record ${index} has offset delta ${reader.offsetDelta}` }
+    if (reader.bodyBytes > maxBytes)
+      problems.add(
+        ErrorCode.INVALID_RECORD,
+        index,
+        `the record has ${reader.bodyBytes} bytes, max.decompressed.message.bytes of the topic is ${maxBytes}`,
+      )
     if (rules.compacted && !reader.hasKey)
       problems.add(ErrorCode.INVALID_RECORD, index, 'the topic is compacted, and the record has no key')
     const problem = isTimestamp(reader.timestamp)

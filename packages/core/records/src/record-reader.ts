@@ -56,6 +56,8 @@ export class RecordReader {
   /** Milliseconds. For a batch with log-append time this is the append time. */
   timestamp = 0
   headerCount = 0
+  /** The size of the current record, without its length prefix. */
+  bodyBytes = 0
   /** Number of records that are not read yet. */
   left: number
 
@@ -106,6 +108,7 @@ export class RecordReader {
     this.recordAt = reader.at
     const length = reader.varint()
     const from = reader.skip(length)
+    this.bodyBytes = length
     this.recordEnd = reader.at
     reader.at = from
     reader.skip(1) // The record's attributes are unused.

@@ -1,6 +1,6 @@
 import { LONG_MAX, byLikeness } from '@millrace/base'
 import { BROKER_KEYS } from './broker-keys.ts'
-import { DROPPED_TOPIC_KEYS, TOPIC_KEYS } from './topic-keys.ts'
+import { DROPPED_TOPIC_KEYS, TOPIC_KEYS, UNLIMITED_RECORD_BYTES } from './topic-keys.ts'
 import { restrictionProblem } from './restrictions.ts'
 import { parseBoolean, parseList, parseWhole, writtenValue } from './value-rules.ts'
 import type { ConfigKey } from './config-key.ts'
@@ -19,6 +19,8 @@ export interface TopicConfig {
   readonly localRetentionBytes: number
   readonly localRetentionMs: number
   readonly maxCompactionLagMs: number
+  /** Undefined if there is no limit. */
+  readonly maxDecompressedMessageBytes: number | undefined
   readonly maxMessageBytes: number
   readonly messageTimestampAfterMaxMs: number
   readonly messageTimestampBeforeMaxMs: number
@@ -146,6 +148,7 @@ export function effectiveTopicConfig(overrides: Properties, brokerProperties: Pr
     localRetentionBytes: local('retention.bytes'),
     localRetentionMs: local('retention.ms'),
     maxCompactionLagMs: whole('max.compaction.lag.ms'),
+    maxDecompressedMessageBytes: recordLimit(whole('max.decompressed.message.bytes')),
     maxMessageBytes: whole('max.message.bytes'),
     messageTimestampAfterMaxMs: whole('message.timestamp.after.max.ms'),
     messageTimestampBeforeMaxMs: whole('message.timestamp.before.max.ms'),
@@ -179,4 +182,8 @@ function problemOf(key: ConfigKey, value: string): string | null {
   // An invalid URL may contain credentials.
   if (problem !== null && key.name === 'remote.log.storage.url') return `${key.name}: ${problem}`
   return problem === null ? null : `${key.name}=${value.length > 200 ? `${value.slice(0, 200)}…` : value}: ${problem}`
+}
+
+function recordLimit(bytes: number): number | undefined {
+  return bytes < UNLIMITED_RECORD_BYTES ? bytes : undefined
 }

@@ -11,7 +11,7 @@ export type InertKey = readonly [
 ]
 
 /**
- * The settings of a Kafka 4.3 broker without an effect in Millrace, because the feature does not exist here
+ * The settings of a Kafka 4.4 broker without an effect in Millrace, because the feature does not exist here
  * or is not supported yet, and one of earlier releases. They are accepted in server.properties and shown by tools.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
@@ -65,6 +65,7 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['group.share.max.assignment.interval.ms', int({ min: 0 }), '15000'],
   ['group.share.min.assignment.interval.ms', int({ min: 0 }), '0'],
   ['group.streams.assignment.interval.ms', int({ min: 0 }), '1000', 'dynamic'],
+  ['group.streams.assignors', list, 'sticky'],
   ['group.streams.heartbeat.interval.ms', int({ min: 1 }), '5000'],
   ['group.streams.initial.rebalance.delay.ms', int({ min: 0 }), '3000'],
   ['group.streams.max.assignment.interval.ms', int({ min: 0 }), '15000'],
@@ -76,7 +77,9 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['group.streams.min.heartbeat.interval.ms', int({ min: 1 }), '5000'],
   ['group.streams.min.session.timeout.ms', int({ min: 1 }), '45000'],
   ['group.streams.num.standby.replicas', int({ min: 0 }), '0'],
+  ['group.streams.rack.aware.assignment.tags', list, ''],
   ['group.streams.session.timeout.ms', int({ min: 1 }), '45000'],
+  ['group.streams.topology.description.plugin.class', className, null],
   ['initial.broker.registration.timeout.ms', int(), '60000'],
   [
     'journal.event.loop.limit.ms',
@@ -182,6 +185,20 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['sasl.login.retry.backoff.ms', long(), '100'],
   ['sasl.mechanism.controller.protocol', text, 'GSSAPI'],
   ['sasl.mechanism.inter.broker.protocol', text, 'GSSAPI', 'dynamic'],
+  [
+    'sasl.oauthbearer.allow.unverified.audience',
+    boolean,
+    'false',
+    undefined,
+    'Has no effect. To accept tokens for any audience, set sasl.oauthbearer.expected.audience to an empty value.',
+  ],
+  [
+    'sasl.oauthbearer.allow.unverified.issuer',
+    boolean,
+    'false',
+    undefined,
+    'Has no effect: Millrace always verifies the issuer of a token.',
+  ],
   ['sasl.oauthbearer.assertion.algorithm', text, 'RS256'],
   ['sasl.oauthbearer.assertion.claim.aud', text, null],
   ['sasl.oauthbearer.assertion.claim.exp.seconds', int({ min: 0, max: 86400 }), '300'],
@@ -238,13 +255,22 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['transaction.two.phase.commit.enable', boolean, 'false'],
 ]
 
-/** Settings that Kafka 4.3 keeps out of its documentation. They are accepted in server.properties, but tools do not show them. */
+/** Settings that Kafka 4.4 keeps out of its documentation. They are accepted in server.properties, but tools do not show them. */
 export const INTERNAL_BROKER_KEYS: ReadonlySet<string> = new Set([
   'controller.performance.always.log.threshold.ms',
   'controller.performance.sample.period.ms',
+  'group.consumer.assignor.offload.enable',
   'group.consumer.regex.refresh.interval.ms',
+  'group.share.assignor.offload.enable',
+  'group.share.dlq.manager.class.name',
   'group.share.initialize.retry.interval.ms',
   'group.share.persister.class.name',
+  'group.streams.acceptable.recovery.lag',
+  'group.streams.assignor.offload.enable',
+  'group.streams.max.warmup.replicas',
+  'group.streams.min.task.offset.interval.ms',
+  'group.streams.num.warmup.replicas',
+  'group.streams.task.offset.interval.ms',
   'internal.metadata.delete.delay.millis',
   'internal.metadata.log.segment.bytes',
   'internal.metadata.max.batch.size.in.bytes',

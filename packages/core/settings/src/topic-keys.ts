@@ -6,6 +6,8 @@ import type { ValueRule } from './value-rules.ts'
 const LONG_MAX_TEXT = '9223372036854775807'
 const HOURS = 3_600_000
 const MINUTES = 60_000
+/** The default of `max.decompressed.message.bytes`, which means no limit: the size of Java's largest array. */
+export const UNLIMITED_RECORD_BYTES = 2_147_483_639
 
 type Declared = readonly [rule: ValueRule, fallback: string, documentation: string, ...brokerKeys: readonly Synonym[]]
 type Synonym = string | readonly [name: string, factor: number]
@@ -113,6 +115,12 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'The maximum time a record can remain uncompacted.',
     'log.cleaner.max.compaction.lag.ms',
   ],
+  'max.decompressed.message.bytes': [
+    int({ min: 1, max: UNLIMITED_RECORD_BYTES }),
+    String(UNLIMITED_RECORD_BYTES),
+    'The maximum size of one record of a compressed batch, after decompression. Producers get INVALID_RECORD for a larger one, and stored records are not affected. With a limit, a batch that decompresses to more than both 32 MiB and max.message.bytes is also rejected. The default means no limit.',
+    'max.decompressed.message.bytes',
+  ],
   'max.message.bytes': [
     int({ min: 0 }),
     '1048588',
@@ -176,6 +184,18 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'The ID of the source cluster that hosts the topic in mirror.source. Set by "millrace migrate start".',
   ],
   preallocate: [boolean, 'false', 'Whether to preallocate new segment files at their full size.', 'log.preallocate'],
+  'remote.copy.lag.bytes': [
+    long({ min: -1 }),
+    '-1',
+    'Has no effect: Millrace does not delay the upload of a sealed segment.',
+    'log.remote.copy.lag.bytes',
+  ],
+  'remote.copy.lag.ms': [
+    long({ min: -1 }),
+    '0',
+    'Has no effect: Millrace does not delay the upload of a sealed segment.',
+    'log.remote.copy.lag.ms',
+  ],
   'remote.log.copy.disable': [
     boolean,
     'false',
@@ -247,6 +267,8 @@ const INERT = new Set([
   'flush.messages',
   'flush.ms',
   'preallocate',
+  'remote.copy.lag.bytes',
+  'remote.copy.lag.ms',
 ])
 
 /** All settings of a topic, by name, in alphabetical order. */
@@ -280,8 +302,14 @@ function brokerDefault(synonym: Synonym): BrokerDefault {
 /** The settings that only mirror topics have. */
 export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter((name) => name.startsWith('mirror.'))
 
-/** Sets of settings that Apache Kafka 4.3 does not know. */
-const EXTENSIONS: readonly (readonly string[])[] = [MIRROR_SETTINGS, ['errors.deadletterqueue.group.enable']]
+/** Sets of settings that Apache Kafka does not know, or only since 4.4. */
+const EXTENSIONS: readonly (readonly string[])[] = [
+  MIRROR_SETTINGS,
+  ['errors.deadletterqueue.group.enable'],
+  ['max.decompressed.message.bytes'],
+  ['remote.copy.lag.bytes'],
+  ['remote.copy.lag.ms'],
+]
 
 const KAFKA_TOPIC_KEYS = keysWithout(EXTENSIONS.flat())
 

@@ -44,8 +44,8 @@ describe('the declarations', () => {
       'segment.ms': '604800000',
       'unclean.leader.election.enable': 'false',
     })
-    // Kafka has 33, and copies of other clusters four more, and dead letter topics one.
-    expect(TOPIC_KEYS.size).toBe(38)
+    // Kafka has 37, and copies of other clusters four more.
+    expect(TOPIC_KEYS.size).toBe(41)
   })
 
   test('every broker setting with the default of a topic setting exists', () => {

@@ -162,7 +162,8 @@ export class BatchValidator {
   private acceptUnchecked({ partition, batch, topic }: Produced, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE
     const current = codec(batch, 0) ?? 'none'
-    if (isTooLarge && !topic.rules.compacted && storedCodec(topic, current) === current) accept(partition, batch, topic)
+    const mustCheck = topic.rules.compacted || topic.rules.maxDecompressedMessageBytes !== undefined
+    if (isTooLarge && !mustCheck && storedCodec(topic, current) === current) accept(partition, batch, topic)
     else
       partition.fail(
         isTooLarge ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD,

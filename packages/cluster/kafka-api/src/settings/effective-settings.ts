@@ -68,6 +68,7 @@ export class EffectiveSettings {
 function rulesOf(config: TopicConfig): ProduceRules {
   return {
     maxMessageBytes: config.maxMessageBytes,
+    maxDecompressedMessageBytes: config.maxDecompressedMessageBytes,
     segmentBytes: config.segmentBytes,
     compacted: config.cleanupPolicy.includes('compact'),
     timestampType: config.messageTimestampType,

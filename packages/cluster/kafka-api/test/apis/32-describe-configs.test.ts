@@ -6,8 +6,9 @@ import { describe, expect, test } from 'vitest'
 import { harness } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
 
+const SINCE_KAFKA_4_4 = /^(errors\.deadletterqueue|max\.decompressed|remote\.copy\.lag)\./
 const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter(
-  (name) => !MIRROR_SETTINGS.includes(name) && name !== 'errors.deadletterqueue.group.enable',
+  (name) => !MIRROR_SETTINGS.includes(name) && !SINCE_KAFKA_4_4.test(name),
 )
 
 type Result = DescribeConfigsResponse['results'][number]

@@ -52,6 +52,21 @@ describe('batch validation', () => {
     expect(produce(client, batch(['x'.repeat(1_048_576)])).errorCode).toBe(ErrorCode.RECORD_LIST_TOO_LARGE)
   })
 
+  test('applies max.decompressed.message.bytes to each record of a compressed batch', () => {
+    const of = harness()
+    of.broker.topic('t')
+    setTopicSetting(of, 'max.decompressed.message.bytes', '50')
+    const client = of.connect()
+    // Such a record has nine bytes besides its value.
+    const [fits, large] = ['x'.repeat(41), 'x'.repeat(42)]
+    expect(produce(client, batch([fits, fits], { codec: 'gzip' })).errorCode).toBe(ErrorCode.NONE)
+    expect(produce(client, batch([large])).errorCode).toBe(ErrorCode.NONE)
+    expect(produce(client, batch([fits, large], { codec: 'gzip' }))).toMatchObject({
+      errorCode: ErrorCode.INVALID_RECORD,
+      recordErrors: [{ batchIndex: 1 }],
+    })
+  })
+
   test('refuses zstd with UNSUPPORTED_COMPRESSION_TYPE up to version 6', () => {
     const { broker, connect } = harness()
     broker.topic('t')
@@ -222,6 +237,9 @@ describe('batch validation', () => {
     const large = batch(['x'.repeat(300_000)], { codec: 'gzip' })
     expect(produce(client, large)).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: 0 })
     setTopicSetting(of, 'cleanup.policy', 'compact')
+    expect(produce(client, large).errorCode).toBe(ErrorCode.MESSAGE_TOO_LARGE)
+    setTopicSetting(of, 'cleanup.policy', 'delete')
+    setTopicSetting(of, 'max.decompressed.message.bytes', '1000')
     expect(produce(client, large).errorCode).toBe(ErrorCode.MESSAGE_TOO_LARGE)
     expect(replica?.batches).toHaveLength(1)
   })
