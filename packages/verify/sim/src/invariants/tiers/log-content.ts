@@ -13,6 +13,10 @@ import {
 import { openBatch } from '../../workload/fetched.ts'
 import type { Batch, BatchList } from '../batch-list.ts'
 
+const WRONG_CLOCK_MS = 3_600_000
+/** A batch is seen in the files this soon after it got its timestamp. */
+const OBSERVED_WITHIN_MS = 1000
+
 export interface LoggedRecord {
   readonly offset: number
   readonly timestamp: number
@@ -23,6 +27,8 @@ export interface LoggedRecord {
 export interface LoggedBatch extends Batch {
   readonly bytes: number
   readonly maxTimestamp: number
+  /** When its retention begins: at its timestamp, or when it was written if a wrong clock assigned that. */
+  readonly retainedSinceMs: number
   readonly producer: number
   readonly kind: 'plain' | 'transactional' | 'commit' | 'abort'
   /** Empty for a marker. */
@@ -39,7 +45,7 @@ export class LogContent {
   }
 
   /** A replica has written this batch. */
-  add(bytes: Uint8Array): void {
+  add(bytes: Uint8Array, nowMs: number): void {
     const batch = identify(bytes)
     if (this.written.has(keyOf(batch)) || !crcMatches(bytes, 0)) return
     const records: LoggedRecord[] = []
@@ -52,7 +58,9 @@ export class LogContent {
         records.push({ offset: reader.offset, timestamp: reader.timestamp, name })
       }
     const header = { maxTimestamp: maxTimestamp(bytes, 0), producer: producerId(bytes, 0), kind: kindOf(bytes) }
-    this.written.set(keyOf(batch), { ...batch, ...header, bytes: bytes.length, records })
+    const isMisdated = Math.abs(header.maxTimestamp - nowMs) > WRONG_CLOCK_MS
+    const retainedSinceMs = isMisdated ? nowMs - OBSERVED_WITHIN_MS : header.maxTimestamp
+    this.written.set(keyOf(batch), { ...batch, ...header, retainedSinceMs, bytes: bytes.length, records })
   }
 
   /** The committed batches that have offsets in [from, to). */

@@ -67,7 +67,7 @@ export class TierChecks implements PartitionObserver, TierFacts {
   }
 
   wrote(log: PartitionModel, batch: Uint8Array): void {
-    this.models.get(log)?.content.add(batch)
+    this.models.get(log)?.content.add(batch, this.wallMs())
   }
 
   replicaRan(watch: ReplicaWatch): void {
@@ -90,7 +90,7 @@ export class TierChecks implements PartitionObserver, TierFacts {
     if (this.writers.has(key) && !this.committedKeys.has(key)) this.count('abandoned object removed')
   }
 
-  /** Retention trusts the clock of the leader. */
+  /** Records may expire by a clock that is slightly ahead, and is set back later. */
   readClocks(): void {
     this.latestWallMs = Math.max(this.latestWallMs, this.wallMs())
   }

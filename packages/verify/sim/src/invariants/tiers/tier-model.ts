@@ -127,8 +127,8 @@ export class TierModel {
     const { content, facts, log } = this
     const from = Math.max(this.deletedBelow, facts.requested.get(log.name) ?? 0)
     const needed = [...content.between(from, start)].find(
-      ({ maxTimestamp, next }) =>
-        facts.latestWallMs - maxTimestamp < this.retentionMs && content.maxBytesFrom(next) < this.retentionBytes,
+      ({ retainedSinceMs, next }) =>
+        facts.latestWallMs - retainedSinceMs < this.retentionMs && content.maxBytesFrom(next) < this.retentionBytes,
     )
     demand(
       needed === undefined,
