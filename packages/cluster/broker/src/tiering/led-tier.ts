@@ -147,7 +147,8 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    ageMs: (timestamp) => clock.earliestMs() - clock.timestampCorrection()(timestamp),
+    // A segment's largest timestamp is never moved back: if it came from a clock that was ahead, it hides those of later records.
+    ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     nowUs: () => world.clock.monotonicUs(),
   }
 }

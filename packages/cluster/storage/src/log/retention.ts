@@ -205,6 +205,8 @@ export class LogRetention implements RetentionQuery {
       if (this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
       return 'young'
     }
+    // The timestamp of a clock that was ahead hides those of later records.
+    if (largest > nowMs && !isOld(segment.modifiedMs)) return 'young'
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
     if (!isOld(this.lastTimestamp(segment))) return 'young'
     const { compressed, modifiedMs, newestRecord, size } = segment

@@ -26,6 +26,16 @@ const logFiles = (world: SimWorld, suffix = '.log'): string[] =>
     .filter((path) => path.endsWith(suffix))
     .map((path) => path.slice('/data/topic-0/'.length))
 
+it('a segment with a timestamp of a clock that was ahead stays until its last write is old', () => {
+  const aheadMs = T0 + 10 ** 9
+  const correctTimestamp = (timestampMs: number): number => (timestampMs === aheadMs ? T0 : timestampMs)
+  const { log } = createLog(openDirectory(new SimWorld(1)), { ...FOREVER, retentionMs: 5000 })
+  log.append([batchAt({ at: 0, records: 1, bytes: 10, timestamp: aheadMs })], aheadMs)
+  log.append([batchAt({ at: 1, records: 1, bytes: 10, timestamp: T0 + 4000 })], T0 + 4000)
+  expect(log.applyRetention(2, T0 + 6000, { correctTimestamp })).toBe(0)
+  expect(log.applyRetention(2, T0 + 10_000, { correctTimestamp })).toBe(2)
+})
+
 describe('a tiered log', () => {
   const local = { retentionMs: 0, retentionBytes: 0, rollMs: Infinity, minRollMs: 0 }
 
