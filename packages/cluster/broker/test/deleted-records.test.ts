@@ -1,7 +1,8 @@
 import { ErrorCode } from '@millrace/base'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { Cluster, eventually, sleep } from './cluster.ts'
 import { logOf } from './contents.ts'
+import { BROKERS, VirtualPartition } from './virtual-partition.ts'
 
 it.each([1, 2])(
   'DeleteRecords waits until broker %i has the log start on disk, so a crash cannot undo it',
@@ -29,3 +30,54 @@ it.each([1, 2])(
     expect(logOf(broker, 't').logStart).toBe(2)
   },
 )
+
+async function withKeys(keys: string, configs: Record<string, string> = {}): Promise<VirtualPartition> {
+  const partition = await VirtualPartition.created('deleted', configs)
+  for (const key of keys) expect(await partition.put(key, 'x')).toBe(true)
+  return partition
+}
+
+describe('an acknowledged DeleteRecords holds', () => {
+  it.each([
+    { election: 'clean', minInSync: '1', absent: [], elr: [] },
+    { election: 'ELR', minInSync: '2', absent: [2, 3], elr: [3] },
+    { election: 'unclean', minInSync: '1', absent: [3], elr: [] },
+  ])('after a crash of all brokers and an election: $election', async ({ minInSync, absent, elr }) => {
+    const partition = await withKeys('abc', { 'min.insync.replicas': minInSync })
+    for (const id of absent) await partition.cluster.stop(id)
+    expect(await partition.deleteRecords(2)).toBe(ErrorCode.NONE)
+    expect(partition.image.elr).toEqual(elr)
+    await partition.failOverTo(3)
+    expect(partition.replica(3)?.earliestOffset(-1).offset).toBe(2)
+    await partition.recover()
+    for (const id of BROKERS) expect(await partition.keys(id)).toEqual(['c'])
+  })
+
+  it('on a leader whose log ends below the offset, and which does not reuse the deleted offsets', async () => {
+    const partition = await withKeys('a')
+    await partition.cluster.stop(3)
+    for (const key of 'bcd') await partition.put(key, 'x')
+    expect(await partition.deleteRecords(3)).toBe(ErrorCode.NONE)
+    await partition.failOverTo(3)
+    await partition.put('e', 'x')
+    await partition.recover()
+    for (const id of BROKERS) expect([partition.replica(id)?.logStart, await partition.keys(id)]).toEqual([3, ['e']])
+  })
+})
+
+it('without a controller DeleteRecords removes the records, but is not acknowledged', async () => {
+  const partition = await withKeys('abc')
+  partition.cluster.killController()
+  expect(await partition.deleteRecords(2)).toBe(ErrorCode.REQUEST_TIMED_OUT)
+  for (const id of BROKERS) expect(await partition.keys(id)).toEqual(['c'])
+})
+
+it('under a controller of the previous release the in-sync replicas confirm DeleteRecords, with a warning', async () => {
+  const partition = await withKeys('abc')
+  const { controller } = partition.cluster
+  const decide = controller.decide.bind(controller)
+  controller.decide = (request) =>
+    request.kind === 'commitTiers' ? ([ErrorCode.INVALID_CONFIG] as never) : decide(request)
+  expect(await partition.deleteRecords(2)).toBe(ErrorCode.NONE)
+  expect(partition.logged('the controller is too old')).toBe(1)
+})

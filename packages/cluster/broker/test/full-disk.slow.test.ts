@@ -9,10 +9,17 @@ const { NONE, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS } = ErrorCode
 const OTHER = '/other'
 
 /** Brokers on disks of 20 MiB that refuse records while less than 8 MiB is free. */
-async function small(seed: string, brokers: number, flushMode: 'fsync' | 'pagecache' = 'fsync'): Promise<Cluster> {
+// oxlint-disable-next-line max-params -- two of them are optional.
+async function small(
+  seed: string,
+  brokers: number,
+  flushMode: 'fsync' | 'pagecache' = 'fsync',
+  more: [string, string][] = [],
+): Promise<Cluster> {
   const properties = new Map([
     ['log.dir.min.free.bytes', String(8 * MIB)],
     ['journal.file.bytes', String(MIB)],
+    ...more,
   ])
   const cluster = new Cluster(seed, brokers, { properties, flushMode })
   for (const broker of cluster.brokers) broker.disk = new MemoryDisk({ clock: broker.clock, quotaBytes: 20 * MIB })
@@ -115,4 +122,20 @@ it('a replica whose log cannot be truncated on a full disk tries again', async (
   expect([refused, first.fatal]).toEqual([2, null])
   cluster.controller.force('t', { leader: 1 })
   await eventually(async () => expect(await first.read('t')).toEqual(['a', 'c']))
+})
+
+describe.concurrent.each(['fsync', 'pagecache'] as const)('a follower whose disk is full, in %s mode,', (flushMode) => {
+  it.each([0, 1])("adopts the leader's log start and frees its space when it is %i records behind", async (behind) => {
+    await using cluster = await small('adopts', 2, flushMode, [['log.retention.check.interval.ms', '100']])
+    const [leader, follower] = [cluster.broker(1), cluster.broker(2)]
+    await cluster.topic('t', [1, 2], { 'retention.ms': '-1' })
+    for (let i = 0; i < 5; i++) expect((await leader.append('t', bigBatch(MIB))).error).toBe(NONE)
+    await fill(follower, 7.5 * MIB)
+    await cluster.isr('t', [1])
+    for (let i = 0; i < behind; i++) await leader.produce('t', ['a'])
+    expect(await new Promise((resolve) => leader.replica('t').deleteRecords(-1, resolve))).toBe(NONE)
+    await eventually(() => expect(follower.running.status().directories[0]?.state).toBe('online'), 15_000)
+    follower.clock.jump(10_000)
+    await cluster.isr('t', [1, 2])
+  })
 })

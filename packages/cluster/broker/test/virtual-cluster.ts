@@ -1,4 +1,4 @@
-import { type Disk, ErrorCode, randomUuid, type Uuid, type World } from '@millrace/base'
+import { type Disk, ErrorCode, randomUuid, readSmallFile, type Uuid, type World } from '@millrace/base'
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
 import { Hello } from '@millrace/rpc'
 import {
@@ -223,6 +223,22 @@ export class VirtualCluster {
     )
     this.schedule.end(life)
     return entries
+  }
+
+  /** The content of all files below a path, as Latin-1 text. */
+  async diskText(id: number, path = '/data'): Promise<string> {
+    const life = this.schedule.newLife('look')
+    const disk: Disk = this.machine(id).hardware.storage.disk(life)
+    const read = (file: string): Promise<string> =>
+      this.answer((answered) =>
+        readSmallFile(disk, file, (_, bytes) => answered(Buffer.from(bytes ?? []).toString('latin1')), 2 ** 26),
+      )
+    let text = ''
+    for (const { name, kind } of await this.list(id, path))
+      if (name !== 'reserved-space')
+        text += await (kind === 'directory' ? this.diskText(id, `${path}/${name}`) : read(`${path}/${name}`))
+    this.schedule.end(life)
+    return text
   }
 
   private machine(id: number): Machine {

@@ -7,6 +7,13 @@ import { VirtualCluster } from './virtual-cluster.ts'
 
 export const BROKERS = [1, 2, 3]
 
+interface KeyedRecord {
+  readonly key: string
+  readonly value: string | null
+}
+
+const decode = (bytes: Uint8Array | null): string | null => bytes && new TextDecoder().decode(bytes)
+
 /** One partition with a replica on each of three brokers, in virtual time. */
 export class VirtualPartition {
   readonly cluster: VirtualCluster
@@ -17,8 +24,16 @@ export class VirtualPartition {
     this.topicId = topicId
   }
 
-  static async created(seed: string, configs: Readonly<Record<string, string>>): Promise<VirtualPartition> {
-    const cluster = new VirtualCluster(seed, BROKERS.length, new Map([['log.cleaner.backoff.ms', '100']]))
+  static async created(
+    seed: string,
+    configs: Readonly<Record<string, string>>,
+    properties: Readonly<Record<string, string>> = {},
+  ): Promise<VirtualPartition> {
+    const cluster = new VirtualCluster(
+      seed,
+      BROKERS.length,
+      new Map([['log.cleaner.backoff.ms', '100'], ...Object.entries(properties)]),
+    )
     const { controller } = cluster
     await cluster.until(() => BROKERS.every((id) => (controller.image.brokers.get(id)?.stamps.length ?? 0) > 0))
     const partition = new VirtualPartition(cluster, controller.createTopic('t', [BROKERS], configs))
@@ -63,19 +78,53 @@ export class VirtualPartition {
 
   /** The keys of all records in a broker's log, in order. */
   async keys(id: number): Promise<readonly string[]> {
+    return (await this.records(id)).map(({ key }) => key)
+  }
+
+  /** The keys that exist according to a broker's log, with their latest values. */
+  async values(id: number): Promise<Record<string, string | null>> {
+    const latest = new Map((await this.records(id)).map(({ key, value }) => [key, value]))
+    return Object.fromEntries([...latest].filter(([, value]) => value !== null))
+  }
+
+  private async records(id: number): Promise<readonly KeyedRecord[]> {
     const { log } = this.replica(id) as BrokerReplica
-    const keys: string[] = []
+    const records: KeyedRecord[] = []
     for (let offset = log.logStart; offset < log.endOffset;) {
       const slice = await this.cluster.answer<LogSlice>((answered) => {
         const now = log.read(offset, 1 << 20, log.endOffset, (_, late) => answered(late))
         if (now !== null) answered(now)
       })
       for (const batch of slice.parts.flatMap(splitBatches))
-        for (const { key } of readRecords(batch, 0))
-          keys.push(isControl(batch, 0) ? 'marker' : new TextDecoder().decode(key ?? new Uint8Array()))
+        for (const { key, value } of readRecords(batch, 0))
+          records.push({ key: isControl(batch, 0) ? 'marker' : (decode(key) ?? ''), value: decode(value) })
       offset = slice.nextOffset
     }
-    return keys
+    return records
+  }
+
+  deleteRecords(offset: number): Promise<ErrorCode> {
+    return this.cluster.answer((answered) => this.replica(this.image.leader)?.deleteRecords(offset, answered))
+  }
+
+  /** Kills all brokers, and makes this one the leader, uncleanly if necessary. */
+  async failOverTo(id: number): Promise<void> {
+    const { cluster } = this
+    for (const running of cluster.running) cluster.kill(running)
+    // A heartbeat that was in flight unfences its dead broker.
+    await cluster.pass(100)
+    for (const dead of BROKERS) cluster.controller.fence(dead)
+    cluster.start(id)
+    await cluster.until(() => !cluster.broker(id).status().fenced)
+    cluster.controller.decide({ kind: 'electLeaders', election: 'unclean', partitions: [{ topic: 't', partition: 0 }] })
+    if (!(await cluster.until(() => this.replica(id)?.leaderError() === ErrorCode.NONE)))
+      throw new Error(`${id} does not lead: ${JSON.stringify(this.image)}`)
+  }
+
+  /** Starts the brokers that are down, and waits until all are in sync. */
+  async recover(): Promise<void> {
+    for (const id of BROKERS) if (!this.cluster.running.includes(id)) this.cluster.start(id)
+    await this.inSync()
   }
 
   /** How many lines of the brokers' logs contain the text. */

@@ -108,6 +108,10 @@ export class FakeImage implements ClusterImage {
     return this.scramUsers.get(user)?.get(mechanism) ?? null
   }
 
+  deletedEnd(): number {
+    return 0
+  }
+
   topicByName(name: string): TopicImage | null {
     for (const topic of this.topics.values()) if (topic.name === name) return topic
     return null

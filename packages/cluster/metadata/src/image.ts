@@ -177,6 +177,8 @@ export interface ClusterImage extends ScramCredentials {
   readonly purgedTieredTopics: ReadonlySet<Uuid>
   /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
   tierHead(topicId: Uuid, partition: number): TierHead | null
+  /** No leader may serve or reuse the offsets below this one: DeleteRecords or the retention of the remote tier has deleted them. */
+  deletedEnd(topicId: Uuid, partition: number): number
   topicByName(name: string): TopicImage | null
   partition(topicId: Uuid, partition: number): PartitionImage | null
   /** The settings of one resource; the broker name "" has the cluster-wide defaults. May be empty, never null. */

@@ -1,4 +1,5 @@
 import type { BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage } from './image.ts'
+import type { LogStarts } from './log-starts.ts'
 import { encodeRecords, joinBatch, type MetadataRecord } from './records.ts'
 import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
 import type { TierState } from './tier-state.ts'
@@ -22,7 +23,7 @@ interface Section {
  * the like, which are never modified.
  */
 export function snapshotParts(
-  image: ClusterImage & { readonly partitionCount: number; readonly tiers: TierState },
+  image: ClusterImage & { readonly partitionCount: number; readonly tiers: TierState; readonly logStarts: LogStarts },
   recordsPerPart: number,
 ): IterableIterator<Uint8Array> {
   const { clusterId, nextProducerId, topics } = image
@@ -39,6 +40,7 @@ export function snapshotParts(
     section(image.acls, (acl) => aclRecord(acl)),
     nested(image.scramUsers, scramRecord),
     nested(new Map(Array.from(image.quotas.values(), ({ entity, limits }) => [entity, limits])), quotaRecord),
+    { count: image.logStarts.recordCount, records: image.logStarts.clone().records() },
     { count: image.tiers.recordCount, records: image.tiers.clone().records() },
   ]
   return encodeSections(sections, recordsPerPart)

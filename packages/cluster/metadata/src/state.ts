@@ -22,6 +22,7 @@ import type { ReplicaIndex } from './replica-index.ts'
 import { SecurityState } from './security-state.ts'
 import { CONFIG_KINDS, configKind, snapshotParts } from './snapshot.ts'
 import type { TierHead } from './tier-head.ts'
+import { type LogStart, LogStarts, parseLogStart } from './log-starts.ts'
 import { TierState } from './tier-state.ts'
 import { type IndexedPartitions, TopicTable } from './topic-table.ts'
 
@@ -40,6 +41,7 @@ export class ImageState implements FollowedImage {
   readonly brokers = new Map<number, BrokerImage>()
   readonly features = new Map<string, number>()
   tiers = new TierState()
+  logStarts = new LogStarts()
   private topicTable = new TopicTable()
   private readonly security = new SecurityState()
   private readonly settings: Readonly<Record<ConfigResource['kind'], Map<string, ReadonlyMap<string, string>>>> = {
@@ -91,6 +93,10 @@ export class ImageState implements FollowedImage {
 
   get purgedTieredTopics(): ReadonlySet<Uuid> {
     return this.tiers.purged
+  }
+
+  deletedEnd(topicId: Uuid, partition: number): number {
+    return Math.max(this.logStarts.get(topicId, partition), this.tierHead(topicId, partition)?.startOffset ?? 0)
   }
 
   tierHead(topicId: Uuid, partition: number): TierHead | null {
@@ -218,6 +224,7 @@ export class ImageState implements FollowedImage {
         return this.leave(record.value)
       case 'removeTopic':
         this.settings.topic.delete(this.topicTable.removeTopic(record.value.topicId))
+        this.logStarts.removeTopic(record.value.topicId)
         return this.tiers.removeTopic(record.value.topicId)
       case 'registerBroker':
         return this.registerBroker(record.value, index)
@@ -304,7 +311,17 @@ export class ImageState implements FollowedImage {
       this.changes?.broker(brokerId)
   }
 
-  private setConfig({ resourceKind, resourceName, name, value }: RecordValue<'config'>): void {
+  private setLogStart(start: LogStart): void {
+    // The snapshots of older releases keep those of deleted topics.
+    if (!this.topics.has(start.topicId)) return
+    this.logStarts.set(start)
+    this.changes?.head(start.topicId, start.partition)
+  }
+
+  private setConfig(record: RecordValue<'config'>): void {
+    const start = parseLogStart(record)
+    if (start !== null) return this.setLogStart(start)
+    const { resourceKind, resourceName, name, value } = record
     const kind = configKind(resourceKind)
     assert(kind !== null, `resources of type ${resourceKind} have no settings`)
     const all = this.settings[kind]
@@ -322,6 +339,7 @@ export class ImageState implements FollowedImage {
     this.nextProducerId = from.nextProducerId
     this.topicTable = topicTable
     this.tiers = from.tiers.clone()
+    this.logStarts = from.logStarts.clone()
     copyInto(this.brokers, from.brokers)
     copyInto(this.features, from.features)
     for (const kind of CONFIG_KINDS) copyInto(this.settings[kind], from.settings[kind])

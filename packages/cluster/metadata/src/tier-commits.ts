@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts'
+import { logStartRecord } from './log-starts.ts'
 import type { MachineContext } from './machine.ts'
 import type { Decision, RequestOf, ResponseOf } from './requests.ts'
 import { NO_TIER_HEAD, type TierCommit, type TierHead } from './tier-head.ts'
@@ -10,7 +11,10 @@ import { isTiered } from './tiered-topics.ts'
 const MAX_NAME_LENGTH = 1024
 const MAX_SEGMENTS = 0x7fff_ffff
 
-/** Accepts the first claim, decides each commit separately and in order, and forgets the deleted topics that were purged. */
+/**
+ * Accepts the first claim, decides each commit separately and in order, and forgets the deleted topics that were purged. A partition without
+ * tiered storage commits only its log start.
+ */
 export function commitTiers(
   { state, divider }: MachineContext,
   { brokerId, brokerEpoch, commits, purged, claim = null }: RequestOf<'commitTiers'>,
@@ -27,11 +31,13 @@ export function commitTiers(
     if (isElsewhere && next !== null) return ErrorCode.INVALID_CONFIG
     const error = leaderError(state, brokerId, commit) ?? successorError(old, commit) ?? doubtError(state, old, commit)
     if (error !== null) return error
-    const startOffset = Math.max(old.startOffset, commit.startOffset)
+    const startOffset = Math.max(old.startOffset, commit.startOffset, state.deletedEnd(topicId, partition))
     const head = { ...(next === null || next.version === old.version ? old : next), startOffset }
     if (head.version === old.version && startOffset === old.startOffset) return ErrorCode.NONE
     changed.set(partitionKey(commit), head)
-    records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    const { topic } = state.partition(topicId, partition) as PartitionImage
+    if (isTiered(state, topic)) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    else records.push(logStartRecord({ topicId, partition, offset: startOffset }))
     return ErrorCode.NONE
   })
   for (const topicId of purged) {
@@ -60,7 +66,7 @@ function leaderError(image: ClusterImage, brokerId: number, commit: TierCommit):
   if (partition === null) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (partition.leaderEpoch !== commit.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (partition.leader !== brokerId) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-  return isTiered(image, partition.topic) ? null : ErrorCode.INVALID_CONFIG
+  return commit.next === null || isTiered(image, partition.topic) ? null : ErrorCode.INVALID_CONFIG
 }
 
 function successorError(old: TierHead, { startOffset, next }: TierCommit): ErrorCode | null {

@@ -209,3 +209,21 @@ test.each([
 ])('with the head %o and a local log from 5, the log starts at %i', (head, expected) => {
   expect(logStartOf({ ...NO_TIER_HEAD, ...head }, 5)).toBe(expected)
 })
+
+test('the log start of a topic without tiered storage only rises, is in snapshots, and goes with the topic', () => {
+  const cluster = new Harness().start(1, 2)
+  cluster.topic('t', [[1, 2]])
+  const { topicId, leaderEpoch } = cluster.partition('t')
+  const start = (startOffset: number): TierCommit => ({ topicId, partition: 0, leaderEpoch, startOffset, next: null })
+  const reloaded = (): number => {
+    const image = createImage()
+    image.load(1, cluster.committed.snapshot())
+    return image.deletedEnd(topicId, 0)
+  }
+  expect(send(cluster, [start(7), start(5)])).toEqual([ErrorCode.NONE, ErrorCode.NONE])
+  expect(send(cluster, [start(3), upload(cluster)])).toEqual([ErrorCode.NONE, ErrorCode.INVALID_CONFIG])
+  expect(send(cluster, [start(9)], 2)).toEqual([ErrorCode.NOT_LEADER_OR_FOLLOWER])
+  expect([reloaded(), headOf(cluster), cluster.committed.tierOwner]).toEqual([7, null, null])
+  cluster.ask({ kind: 'deleteTopics', topics: [{ name: 't', topicId: ZERO_UUID }] })
+  expect([reloaded(), cluster.committed.deletedEnd(topicId, 0)]).toEqual([0, 0])
+})

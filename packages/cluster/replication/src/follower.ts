@@ -58,8 +58,16 @@ export class Follower {
 
   /** Begins a new session. Messages of earlier ones are ignored from now on. */
   follow(): void {
-    if (this.replica.unfit) return
-    const { log } = this.replica
+    if (!this.replica.unfit) this.sendFollow()
+  }
+
+  /** Begins a session that ends with the leader's response, because this replica cannot append. */
+  probe(): void {
+    if (this.replica.unfit) this.sendFollow()
+  }
+
+  private sendFollow(): void {
+    const { log, unfit } = this.replica
     this.phase = 'following'
     this.session = newSession(this.replica.random)
     this.askedAtUs = this.replica.clock.nowUs
@@ -73,6 +81,7 @@ export class Follower {
       endOffset: log.endOffset,
       lastEpoch: this.lastEpoch,
       logStart: log.logStart,
+      ...(unfit && { isProbe: true }),
     })
   }
 
@@ -118,17 +127,28 @@ export class Follower {
   }
 
   private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
-    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart)) {
+    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart) || this.lacksKeys()) {
       this.phase = 'truncating'
       this.replica.out.restartAt = message.logStart
       return
     }
     this.phase = 'accepted'
-    this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader determines which records are committed.
     if (this.state.uncleanlyElected) this.replica.log.lowerHighWatermark(message.highWatermark)
     this.applyLeaderOffsets(message.highWatermark, message.logStart)
+    if (this.replica.unfit) return this.leave()
+    this.replica.out.adoptPurge = message.purgedEnd ?? null
     this.ack()
+  }
+
+  /**
+   * Whether compaction has removed records in favor of later ones that an election has discarded. The leader may still serve the removed
+   * ones, so the log must be copied again. A log with records of a later epoch was itself elected, and determines which keys exist.
+   */
+  private lacksKeys(): boolean {
+    const epoch = this.replica.log.incompleteEpoch()
+    if (epoch === null || this.mayBeElected || this.acknowledged !== -1) return false
+    return this.lastEpoch <= epoch && this.isLost(epoch)
   }
 
   /**

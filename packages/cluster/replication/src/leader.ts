@@ -95,12 +95,25 @@ export class Leader {
     // The follower would keep records forever if their tombstones or transaction markers were purged. The same goes for an open
     // transaction, even if all its records lie before the start of this log.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
-    const missedPurge = hasHistory && endOffset < log.purgedEnd && !follower.isFreshCopy
+    const missedPurge =
+      hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))
     if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts, nextEpoch: log.epochAfter(lastEpoch) })
     else if (missedPurge) out.message({ kind: 'refused', to, session, code: 'outOfRange', restartAt: log.logStart })
+    else if (input.isProbe === true) this.acceptProbe(input)
     else this.accept(follower, input)
     this.followers.updateStreaming()
     this.reconsider()
+  }
+
+  /** Whether this leader was elected with an incomplete compacted log, and the follower is from before: it may have keys that are lost here. */
+  private mayHaveLostKeys({ brokerId, counted }: FollowerSession, lastEpoch: number): boolean {
+    const epoch = this.replica.log.incompleteEpoch()
+    return epoch !== null && lastEpoch <= epoch && !counted && !this.state.elr.includes(brokerId)
+  }
+
+  private acceptProbe({ from: to, session }: Follow): void {
+    const { highWatermark, logStart } = this.replica.log
+    this.replica.out.message({ kind: 'accepted', to, session, leaderEpoch: this.epoch, highWatermark, logStart })
   }
 
   private accept(follower: FollowerSession, input: Follow): void {

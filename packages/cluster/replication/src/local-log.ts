@@ -37,6 +37,16 @@ export class LocalLog {
     return this.history.purgedEnd ?? 0
   }
 
+  /**
+   * Null if the log has all records in whose favor compaction has removed others. Otherwise it was truncated or only partly copied, and may
+   * lack keys: the result is the leader epoch whose log has these records.
+   */
+  incompleteEpoch(): number | null {
+    const { epoch = 0, endOffset = 0 } = this.history.compactionMark ?? {}
+    const covered = this.history.epochEnd(epoch)?.endOffset ?? 0
+    return this.logStart < covered && covered < endOffset ? epoch : null
+  }
+
   /** The epoch of the last record, -1 for an empty log. Epochs without a record do not count, because only records can diverge. */
   lastEpoch(): number {
     return this.endOffset === this.logStart ? -1 : this.epochAt(this.endOffset - 1)

@@ -229,6 +229,9 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
       case 'unfit':
         this.handleUnfit(input.unfit)
         return
+      case 'probe':
+        this.follower?.probe()
+        return
       case 'tick':
         this.tick(input.nowUs)
         return

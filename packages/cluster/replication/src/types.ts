@@ -116,6 +116,8 @@ type FromFollower =
       readonly endOffset: number
       readonly lastEpoch: number
       readonly logStart: number
+      /** The follower wants only the response, and no records. */
+      readonly isProbe?: boolean
     }
   | { readonly kind: 'unfollow'; readonly session: number }
   | { readonly kind: 'ack'; readonly session: number; readonly durableEnd: number; readonly logStart: number }
@@ -201,6 +203,7 @@ export type PartitionInput =
       readonly endOffset: number
       readonly lastEpoch: number
       readonly logStart: number
+      readonly isProbe?: boolean
     }
   | { readonly kind: 'unfollow'; readonly from: number; readonly session: number }
   | {
@@ -218,6 +221,8 @@ export type PartitionInput =
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /** This replica's disk cannot accept records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
   | { readonly kind: 'unfit'; readonly unfit: boolean }
+  /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
+  | { readonly kind: 'probe' }
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**
@@ -251,6 +256,8 @@ export interface PartitionOutput {
 export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
+  /** Compaction has removed records in favor of later ones below this offset, in the log of this epoch's leader. */
+  readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
   /** It lags behind that of the state machine until the node has applied the step's output. */
   readonly logStart?: number
   /** The log start that a crash would bring back, while the current one is not on disk. */

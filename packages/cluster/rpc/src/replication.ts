@@ -26,6 +26,8 @@ export const Follow = proto('Follow', {
   endOffset: field(5, uint64),
   lastEpoch: field(6, sint32),
   logStart: field(7, uint64),
+  /** The follower wants only the response. Earlier releases send records, too, until its Unfollow arrives. */
+  isProbe: field(8, bool),
 })
 export const Unfollow = proto('Unfollow', { session: field(1, uint64) })
 export const Ack = proto('Ack', { session: field(1, uint64), durableEnd: field(2, uint64), logStart: field(3, uint64) })

@@ -21,6 +21,7 @@ const follower: FollowerFrame = {
       endOffset: big,
       lastEpoch: -1,
       logStart: 5,
+      isProbe: true,
     },
   ],
   ack: [

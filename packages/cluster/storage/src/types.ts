@@ -1,5 +1,6 @@
 import type { Disk, Done, IoError, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
+import type { CompactedLog } from './log/compacted-log.ts'
 import type { LargeState } from './log/large-state.ts'
 import type { LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
 
@@ -152,7 +153,7 @@ export interface EpochEnd {
  * One partition's log in Kafka's segment files. Batches are stored exactly as they are given. All changes except deletes are done within
  * the call, and are in memory at first; `LogEvents.durable` reports when they are on disk.
  */
-export interface PartitionLog {
+export interface PartitionLog extends CompactedLog {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
@@ -170,8 +171,6 @@ export interface PartitionLog {
   readonly sizeBytes: number
   /** The high watermark from the checkpoint, or the last one from `checkpointHighWatermark`. */
   readonly highWatermark: number
-  /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
-  readonly purgedEnd: number
   /** The reason if the log is damaged; else null. A quarantined log must not be served or treated as a replica. */
   readonly quarantined: string | null
   /**
@@ -243,11 +242,6 @@ export interface PartitionLog {
   maxTimestamp(done: Done<TimestampHit | null>): void
   /** The log is used from now on, although it was repaired. That is on disk when `done` is called. */
   acceptRepair(done: Done<void>): void
-  /**
-   * A follower adopts the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
-   * the call.
-   */
-  adoptPurge(mark: EpochEnd, done: Done<void>): void
   checkpointHighWatermark(offset: number): void
   /**
    * Deletes old segments by the retention settings, but only below `highWatermark`. Returns the new log start.

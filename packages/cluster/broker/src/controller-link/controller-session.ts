@@ -14,6 +14,7 @@ import {
   ControllerFrame,
   Hello,
   type Heartbeat,
+  PROTOCOL_VERSION,
   type Register,
   RpcDecodeError,
 } from '@millrace/rpc'
@@ -74,6 +75,8 @@ const REGISTER_TIMEOUT_US = 5_000_000
  * broke are lost, and have to be sent again.
  */
 export class ControllerSession {
+  /** The inter-node protocol of the last controller that has responded. */
+  controllerVersion: number = PROTOCOL_VERSION
   private readonly world: World
   private readonly config: ControllerSessionConfig
   private readonly handler: ControllerSessionHandler
@@ -238,7 +241,8 @@ export class ControllerSession {
   private opened(bytes: Uint8Array): void {
     this.waitFor(REGISTER_TIMEOUT_US)
     try {
-      const { nodeId, controllers } = Hello.decode(bytes)
+      const { nodeId, controllers, version } = Hello.decode(bytes)
+      this.controllerVersion = version
       if (this.target === -1) this.target = nodeId
       this.controllers.suggest(controllers)
     } catch (error) {

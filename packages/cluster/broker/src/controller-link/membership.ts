@@ -97,7 +97,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     const { timers, clock, log } = world
     this.forwards = new Forwards({ timers, sendFrame, image, followed: feed, brokerId: config.nodeId })
     this.producerIdRequests = new ProducerIdRequests({ timers, sendFrame, brokerEpoch })
-    this.tiers = new TierRequests({ timers, sendFrame, brokerEpoch, followed: feed })
+    this.tiers = new TierRequests({ timers, session, sendFrame, brokerEpoch, followed: feed })
     this.alterRequests = new AlterRequests({ counters, sendFrame, schedule, brokerEpoch })
     const metadata = new MetadataRefresh({ controller: this, config })
     this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })

@@ -1,12 +1,13 @@
 import { ErrorCode, type Timer, type Timers, type Uuid } from '@millrace/base'
 import type { TierCommit } from '@millrace/metadata'
-import type { BrokerFrame, ControllerFrame } from '@millrace/rpc'
+import { type BrokerFrame, type ControllerFrame, TIERED_STORAGE_SINCE } from '@millrace/rpc'
 
 type Reply = Extract<ControllerFrame, { kind: 'tiersReply' }>
 type Done = (error: ErrorCode) => void
 
 export interface TierRequestsParts {
   readonly timers: Timers
+  readonly session: { readonly controllerVersion: number }
   /** The last entry to which this broker has reacted. */
   readonly followed: { readonly index: number }
   brokerEpoch(): number
@@ -32,7 +33,7 @@ const TIMEOUT_US = 15_000_000
 const BATCH_REQUESTS = 500
 
 /**
- * Asks the controller to change the metadata of tiered storage, with one batch in flight. Requests are idempotent, so they are sent again
+ * Asks the controller to change log starts and the metadata of tiered storage, with one batch in flight. Requests are idempotent, so they are sent again
  * on each new session until their deadline. A callback runs once, never during the call, and not after the broker has stopped.
  */
 export class TierRequests {
@@ -103,6 +104,11 @@ export class TierRequests {
 
   private flush(): void {
     if (this.batch !== null || this.pending.size === 0) return
+    if (this.parts.session.controllerVersion < TIERED_STORAGE_SINCE) {
+      for (const request of Array.from(this.pending)) this.finish(request, ErrorCode.UNSUPPORTED_VERSION)
+      // A callback may have added a request.
+      return this.parts.timers.endOfTurn(() => this.flush())
+    }
     const requests: Request[] = []
     for (const request of this.pending) if (requests.push(request) === BATCH_REQUESTS) break
     requests.sort((a, b) => Number(typeof a.item === 'string') - Number(typeof b.item === 'string'))

@@ -1,4 +1,5 @@
 import { ErrorCode, type World } from '@millrace/base'
+import { lastOffsetDelta, recordCount } from '@millrace/records'
 import type { PartitionInput } from '@millrace/replication'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
@@ -41,6 +42,8 @@ interface StagedAppend {
   highWatermark: number
   logStart: number
   bytes: number
+  /** The batches may lack records in favor of later ones below this offset; 0 if they lack none. */
+  compactedEnd: number
 }
 
 /** The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one write. */
@@ -81,25 +84,40 @@ export class FollowerAppends {
     })
     if (checked.problem !== null) return checked.problem
     const { endOffset, lastEpoch, bytes } = checked
+    // The leader compacts only below its high watermark.
+    const isCompacted = baseOffset < highWatermark && checked.batches.some(lacksRecords)
+    const compactedEnd = isCompacted ? highWatermark : (staged?.compactedEnd ?? 0)
     if (staged === null) {
       const copy = [...checked.batches]
-      this.staged = { from, batches: copy, baseOffset, endOffset, lastEpoch, highWatermark, logStart, bytes }
+      this.staged = {
+        from,
+        batches: copy,
+        baseOffset,
+        endOffset,
+        lastEpoch,
+        highWatermark,
+        logStart,
+        bytes,
+        compactedEnd,
+      }
       return null
     }
     for (const batch of checked.batches) staged.batches.push(batch)
-    Object.assign(staged, { endOffset, lastEpoch, highWatermark, logStart, bytes: staged.bytes + bytes })
+    Object.assign(staged, { endOffset, lastEpoch, highWatermark, logStart, bytes: staged.bytes + bytes, compactedEnd })
     return null
   }
 
   /** Writes what is staged, unless the state machine finds that it does not continue this log. */
   write(): void {
     const { replica, services, staged } = this
+    if (staged !== null && !this.log.held && this.mayWrite(staged))
+      this.log.adoptCompaction(staged.compactedEnd, staged.from.leaderEpoch)
     if (this.log.held) return
     this.staged = null
     if (staged === null || replica.outOfService !== ErrorCode.NONE) return
     const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
     const { leader, session } = staged.from
-    if (replica.machine.mayWrite(leader, { session, baseOffset, lastEpoch })) {
+    if (this.mayWrite(staged)) {
       // If the disk is full, the state machine has left the leader already, and doesn't need to know what was not written.
       if (!this.log.append(batches, services.world.clock.wallMs())) return
       services.counters.followerAppends++
@@ -108,6 +126,11 @@ export class FollowerAppends {
     const { endOffset } = replica.log
     const message = { kind: 'append', session, baseOffset, endOffset, lastEpoch, highWatermark, logStart } as const
     replica.step({ kind: 'fromLeader', from: leader, message })
+  }
+
+  private mayWrite({ from: { leader, session }, baseOffset, lastEpoch }: StagedAppend): boolean {
+    const { machine, outOfService } = this.replica
+    return outOfService === ErrorCode.NONE && machine.mayWrite(leader, { session, baseOffset, lastEpoch })
   }
 
   /** Truncates the records that diverge from the leader's log. Returns false if that failed. */
@@ -145,6 +168,10 @@ export class FollowerAppends {
   resume(): void {
     if (this.staged !== null) this.services.pending.addReplicated(this)
   }
+}
+
+function lacksRecords(batch: Uint8Array): boolean {
+  return recordCount(batch, 0) <= lastOffsetDelta(batch, 0)
 }
 
 /** How a follower changed its log to match the leader's. */

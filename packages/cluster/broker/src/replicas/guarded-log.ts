@@ -109,6 +109,20 @@ export class GuardedLog {
     this.log.adoptPurge({ epoch, endOffset }, (error) => this.release(error))
   }
 
+  /**
+   * Updates the compaction mark for batches from the leader of `epoch`, which may lack records in favor of later ones below `endOffset`.
+   * The log is held meanwhile. A log that was emptied drops the mark of its former records.
+   */
+  adoptCompaction(endOffset: number, epoch: number): void {
+    const { log } = this
+    const mark = log.compactionMark
+    const isObsolete = mark.epoch < epoch && mark.endOffset > log.endOffset && log.logStart === log.endOffset
+    const validEnd = mark.epoch < log.lastEpoch ? 0 : mark.endOffset
+    if (endOffset <= validEnd && !isObsolete) return
+    this.holds++
+    log.adoptCompaction({ epoch, endOffset }, (error) => this.release(error))
+  }
+
   /** The leader sends this state only to an empty log, so it must be on disk before the first append. */
   inheritProducers(state: Uint8Array): void {
     const { snapshots = null } = this.log

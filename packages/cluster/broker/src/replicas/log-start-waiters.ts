@@ -6,7 +6,7 @@ interface Waiter {
   readonly done: (error: ErrorCode, lowWatermark: number) => void
 }
 
-/** DeleteRecords requests that wait until every in-sync replica has moved its log start. */
+/** DeleteRecords requests that wait until every in-sync replica has moved its log start, and the metadata log has it. */
 export class LogStartWaiters {
   private readonly waiters = new Set<Waiter>()
 
@@ -36,10 +36,9 @@ export class LogStartWaiters {
   }
 }
 
-/** The smallest durable log start in the ISR of this leader, and in its head. A follower that has not acknowledged its log start counts as 0. */
-export function lowWatermarkOf({ machine, log, settings, tierHead }: ReplicaState, brokerId: number): number {
+/** The smallest durable log start in the ISR of this leader. A follower that has not acknowledged its log start counts as 0. */
+export function lowWatermarkOf({ machine, log }: ReplicaState, brokerId: number): number {
   let low = Math.min(log.logStart, log.formerStart ?? Infinity)
-  if (settings.config.remoteStorageEnable) low = Math.min(low, tierHead?.startOffset ?? 0)
   for (const member of machine.isr) {
     if (member === brokerId) continue
     const follower = machine.followers.find((each) => each.brokerId === member)

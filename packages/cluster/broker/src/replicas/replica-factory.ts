@@ -67,6 +67,7 @@ export class ReplicaFactory {
       replica.tierHead = head
       replica.touch()
     }
+    replica.deletedEnd = this.services.membership.image.deletedEnd(image.topicId, image.partition)
     const minInsync = minInsyncReplicas(this.services.membership.image, image.topic)
     replica.update(image, partitionState(image, minInsync, head), this.brokers.map)
   }

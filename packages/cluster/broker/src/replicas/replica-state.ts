@@ -14,6 +14,8 @@ export interface ReplicaState {
   readonly settings: TopicSettings
   /** The committed state of the remote tier, as of `image` and `settings`. */
   readonly tierHead: TierHead | null
+  /** According to the metadata, the records below this offset are deleted. */
+  readonly deletedEnd: number
   /** The log start offset that clients see, across both tiers. Those of `log` and `machine` are the local one. */
   readonly logStart: number
   readonly directory: LogDirectory

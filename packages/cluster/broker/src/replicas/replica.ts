@@ -30,12 +30,12 @@ import { CopiedAppends } from './copied-appends.ts'
 import { FollowerAppends, type FollowerReplica, type FollowerServices } from './follower-appends.ts'
 import { GuardedLog, type GuardedLogOwner } from './guarded-log.ts'
 import { LeaderAppends, type LeaderServices } from './leader-appends.ts'
+import { LogStartCommits } from './log-start-commits.ts'
 import { LogStartWaiters, lowWatermarkOf } from './log-start-waiters.ts'
 import { producersOf, type ReplicaProducers } from './replica-producers.ts'
 import type { ReplicaReads } from './replica-reads.ts'
 import type { LeaderReplica } from './replica-state.ts'
 import type { ReplicaTicks } from './replica-ticks.ts'
-import { TieredLogStart } from './tiered-log-start.ts'
 import type { TopicSettings } from './topic-settings.ts'
 import { TransactionalAppends, type TransactionalServices } from './transactional-appends.ts'
 
@@ -110,6 +110,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   image: PartitionImage
   settings: TopicSettings
   tierHead: TierHead | null = null
+  deletedEnd = 0
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
   unfit = false
@@ -123,7 +124,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   private readonly guardedLog: GuardedLog
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
-  private tieredLogStart: TieredLogStart | null = null
+  private logStartCommits: LogStartCommits | null = null
   /** The number of the last `touch`, from the same counter as `steps`. What consumers see can change without an input of the state machine. */
   private touched = 0
   private knownWatermark: number
@@ -232,10 +233,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (error === ErrorCode.NONE && (target < 0 || target > this.machine.highWatermark))
       error = ErrorCode.OFFSET_OUT_OF_RANGE
     if (error !== ErrorCode.NONE) return this.services.world.timers.after(0, () => done(error, -1))
-    const isTiered = this.settings.config.remoteStorageEnable
-    const start = isTiered ? Math.max(target, this.logStart) : target
-    if (isTiered) this.commitLogStart(start)
-    else this.moveLogStart(start)
+    const start = Math.max(target, this.logStart)
+    this.logStartCommits ??= new LogStartCommits(this, this.services, this.logStartWaiters)
+    this.logStartCommits.raise(start)
+    // Only a tiered log waits for the commit. Others must free their space even if the controller's disk is full, too.
+    if (!this.settings.config.remoteStorageEnable) this.moveLogStart(start)
     this.touch()
     return this.logStartWaiters.add(start, done)
   }
@@ -292,7 +294,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (state.leaderEpoch !== before && state.leader === this.services.brokerId) this.produced.settle()
     this.step({ kind: 'metadata', state, brokers })
     // Followers adopt the log start from their leader, once their logs are compared.
-    const deletedEnd = this.machine.role === 'leader' ? (this.tierHead?.startOffset ?? 0) : 0
+    const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.ended === ErrorCode.NONE) this.moveLogStart(deletedEnd)
     this.services.roleChanged(this)
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -300,8 +302,6 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
     if (epoch !== this.knownEpoch) this.leadershipChanged(epoch)
     else if (this.machine.leaderEpoch !== before || !this.logStartWaiters.empty) this.touch()
-    // A DeleteRecords request from before tiered storage was enabled now waits for the head, too.
-    if (!this.logStartWaiters.empty && this.settings.config.remoteStorageEnable) this.commitLogStart(this.logStart)
   }
 
   /** Closes the sessions of followers that the state machine no longer tracks. */
@@ -366,11 +366,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
-  }
-
-  private commitLogStart(offset: number): void {
-    this.tieredLogStart ??= new TieredLogStart(this, this.services.membership.tiers, this.logStartWaiters)
-    this.tieredLogStart.raise(offset)
+    if (this.directory.obstacle === 'full') this.step({ kind: 'probe' })
   }
 
   private moveLogStart(offset: number): void {
@@ -415,8 +411,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   notify(): void {
-    if (this.machine.role === 'leader' && !this.logStartWaiters.empty)
-      this.logStartWaiters.passed(lowWatermarkOf(this, this.services.brokerId))
+    if (this.machine.role === 'leader' && !this.logStartWaiters.empty) {
+      const committed = this.logStartCommits?.completedEnd ?? 0
+      this.logStartWaiters.passed(Math.min(committed, lowWatermarkOf(this, this.services.brokerId)))
+    }
     // A copy: a watcher may remove itself or add others.
     for (const watcher of Array.from(this.watchers)) watcher()
   }

@@ -1,5 +1,5 @@
 import { IoError } from '@millrace/base'
-import type { TierHead } from '@millrace/metadata'
+import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import type { PartitionLog } from '@millrace/storage'
 import type { ReplicaServices } from './replica.ts'
 import type { ReplicaSlot } from './replica-slots.ts'
@@ -61,10 +61,13 @@ export class TierAlignment {
     return head === null || slot.found === null ? 'aligned' : alignmentOf(slot.found.log, head)
   }
 
-  /** Null for a follower, which is compared with its leader. */
+  /** Null for a follower, which is compared with its leader. Without tiered storage only the start offset is set. */
   private headOf({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
     const { brokerId, membership } = this.services
-    return leader === brokerId ? membership.image.tierHead(topicId, partition) : null
+    if (leader !== brokerId) return null
+    const head = membership.image.tierHead(topicId, partition)
+    const startOffset = membership.image.deletedEnd(topicId, partition)
+    return startOffset === 0 ? head : { ...(head ?? NO_TIER_HEAD), startOffset }
   }
 }
 

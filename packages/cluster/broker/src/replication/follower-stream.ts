@@ -200,11 +200,11 @@ export class FollowerStream {
 
   private follow(replica: BrokerReplica, message: MessageOf<'follow'>): void {
     this.drop(replica)
-    const { leaderEpoch, session, endOffset, lastEpoch, logStart } = message
+    const { leaderEpoch, session, endOffset, lastEpoch, logStart, isProbe = false } = message
     const { topicId, partition } = replica
     this.sessions.set(session, { replica, leader: this.leaderId, session, leaderEpoch })
     this.newest.set(replica, session)
-    this.follows.set(session, { topicId, partition, leaderEpoch, session, endOffset, lastEpoch, logStart })
+    this.follows.set(session, { topicId, partition, leaderEpoch, session, endOffset, lastEpoch, logStart, isProbe })
   }
 
   private unfollow(replica: BrokerReplica, session: number): void {

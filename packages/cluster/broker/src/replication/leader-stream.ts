@@ -174,7 +174,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   private follow(follow: TypeOf<typeof Follow>): void {
-    const { session, topicId, partition, leaderEpoch, endOffset, lastEpoch, logStart } = follow
+    const { session, topicId, partition, leaderEpoch, endOffset, lastEpoch, logStart, isProbe } = follow
     const replica = this.parts.membership.serving() ? this.parts.replicas.local(topicId, partition) : null
     if (replica === null) return this.refuse(session)
     const earlier = this.newest.get(replica)
@@ -182,7 +182,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     this.replicas.set(session, replica)
     this.newest.set(replica, session)
     const { brokerId: from, brokerEpoch } = this
-    replica.step({ kind: 'follow', from, brokerEpoch, leaderEpoch, session, endOffset, lastEpoch, logStart })
+    replica.step({ kind: 'follow', from, brokerEpoch, leaderEpoch, session, endOffset, lastEpoch, logStart, isProbe })
   }
 
   private unfollow(session: number): void {

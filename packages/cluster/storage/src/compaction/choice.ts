@@ -28,6 +28,16 @@ export function* readAges(logs: Iterable<SegmentedLog>): Steps {
   }
 }
 
+/** Whether `max.compaction.lag.ms` limits how long the log may keep replaced and deleted values. */
+export function hasMaxLag({ config }: SegmentedLog): boolean {
+  return config.maxCompactionLagMs < LONG_MAX && config.cleanupPolicy.includes('compact')
+}
+
+/** Whether the active segment, which is never compacted, has a record that is older than `max.compaction.lag.ms`. */
+export function isRollDue(log: SegmentedLog, nowMs: number): boolean {
+  return log.isUsable && log.active.size > 0 && !log.sync.mayResurrect && isOverdue(log, log.active, nowMs)
+}
+
 /** The logs that need compaction, the dirtiest first. */
 export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): readonly CompactionPlan[] {
   return Array.from(logs)
@@ -67,20 +77,24 @@ function cleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number 
   return count
 }
 
-/** Whether the first dirty record is older than `max.compaction.lag.ms`. */
-function isOverdue(log: SegmentedLog, firstDirty: Segment, nowMs: number): boolean {
-  const { maxCompactionLagMs } = log.config
-  if (maxCompactionLagMs >= LONG_MAX) return false
+/** Whether the first record of a segment is older than `max.compaction.lag.ms`. One dated in the future counts from the last write. */
+function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
+  if (!hasMaxLag(log)) return false
+  const timestamp = segment.awake ? segment.firstTimestamp : readFirstTimestamp(log, segment)
+  const writtenMs = Math.min(timestamp >= 0 ? timestamp : segment.createdMs, segment.modifiedMs)
+  return nowMs - writtenMs > log.config.maxCompactionLagMs
+}
+
+/** -1 if the first batch has no timestamp, or cannot be read. */
+function readFirstTimestamp({ services }: SegmentedLog, segment: Segment): number {
   const header = new Uint8Array(BATCH_HEADER_BYTES)
   try {
-    if (log.services.files.now(firstDirty).readNow(0, header) < header.length) return false
+    return services.files.now(segment).readNow(0, header) < header.length ? -1 : maxTimestamp(header, 0)
   } catch (error) {
     // The next read or compaction reports the error.
-    if (error instanceof IoError) return false
+    if (error instanceof IoError) return -1
     throw error
   }
-  const written = maxTimestamp(header, 0)
-  return nowMs - (written >= 0 ? written : firstDirty.createdMs) > maxCompactionLagMs
 }
 
 /** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its current size. */

@@ -1,11 +1,11 @@
-import type { Done, IoError } from '@millrace/base'
+import type { Done, IoError, Steps } from '@millrace/base'
 import type { CompactionCounts, CompactionSettings } from '../types.ts'
-import { inOrder } from '../disk/flow.ts'
+import { attempted, inOrder } from '../disk/flow.ts'
 import { PacedTurns } from '../disk/paced-turns.ts'
 import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { LogServices } from '../log/services.ts'
-import { type CompactionPlan, compactionPlans, readAges } from './choice.ts'
+import { type CompactionPlan, compactionPlans, hasMaxLag, isRollDue, readAges } from './choice.ts'
 import { CompactionPass, type Compacted } from './pass.ts'
 
 /** Compacts the logs of one directory, one at a time. */
@@ -16,6 +16,8 @@ export class Compactor {
   private turns: PacedTurns | null = null
   /** Logs whose compaction failed since the last call of `run`. The next call retries them. */
   private failed = new Set<SegmentedLog>()
+  /** Logs roll once for each call of `run`, and not after each pass: records with old timestamps are overdue at once. */
+  private mayRoll = false
   private ended = false
   private onStopped: (() => void) | null = null
 
@@ -27,6 +29,7 @@ export class Compactor {
   /** The new rate also applies to a running compaction. */
   run(settings: CompactionSettings): void {
     this.turns?.setRate(settings.bytesPerSecond)
+    this.mayRoll = true
     if (this.turns !== null || this.ended) return
     this.failed = new Set()
     this.begin(settings)
@@ -45,7 +48,27 @@ export class Compactor {
     if (this.services.failed !== null || this.ended) return this.rest()
     const turns = new PacedTurns(world, background, this.turns?.bytesPerSecond ?? settings.bytesPerSecond)
     this.turns = turns
-    background.run(readAges(this.logs()), () => this.choose(settings, turns))
+    background.run(this.prepare(settings), () => this.choose(settings, turns))
+  }
+
+  private *prepare(settings: CompactionSettings): Steps {
+    if (this.mayRoll) yield* this.rollOverdue(settings)
+    yield* readAges(this.logs())
+  }
+
+  /** Rolls the overdue segments that no append has rolled. */
+  private *rollOverdue(settings: CompactionSettings): Steps {
+    this.mayRoll = false
+    const { world, journal, space } = this.services
+    for (const log of this.logs()) {
+      if (!hasMaxLag(log) || this.ended || space.full) continue
+      // A crash may have prevented the erasure after the last pass.
+      if (journal?.hasInheritedFiles === true) journal.eraseSoon()
+      const isDue = isRollDue(log, settings.nowMs?.() ?? world.clock.wallMs())
+      const error = isDue ? attempted(() => log.writer.rollEmpty(world.clock.wallMs())) : null
+      if (error !== null) this.passFailed(log, error)
+      yield
+    }
   }
 
   private choose(settings: CompactionSettings, turns: PacedTurns): void {
@@ -91,6 +114,7 @@ export class Compactor {
   private passed(log: SegmentedLog, did: Compacted, us: number): void {
     const { world } = this.services
     const { dir: path, cleanedEnd } = log
+    if (hasMaxLag(log) && did.segments > 0) this.services.journal?.eraseSoon()
     this.counts.passed(log, did, world.clock.wallMs())
     world.log.info({ path, cleanedEnd, ...did, ms: Math.round(us / 1000) }, 'log compacted')
   }

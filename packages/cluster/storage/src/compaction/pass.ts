@@ -67,8 +67,7 @@ export class CompactionPass {
   run(done: Done<void>): void {
     const steps = [
       (ended: Done<void>) => this.checkEnd(ended),
-      // A compacted log without a purge mark is assumed purged by an older release.
-      (ended: Done<void>) => this.plan.log.purgeMark.raise(0, ended),
+      (ended: Done<void>) => (this.alive() ? this.plan.log.marks.raiseCompaction(this.plan.end, ended) : ended(null)),
       (ended: Done<void>) => this.index(ended),
       (ended: Done<void>) => eachLimited(groupsOf(this.plan, this.map.latest + 1), 1, this.rewrite, ended),
     ]
@@ -137,7 +136,7 @@ export class CompactionPass {
       eachLimited(sources, 1, (source, visited) => this.visit(source, cleaning, alive, visited), ended)
     const finish = (ended: Done<void>): void => (tried(() => output.finish(), ended) ? file.sync(ended) : undefined)
     const mark = (ended: Done<void>): void =>
-      alive() ? this.plan.log.purgeMark.raise(cleaning.purgedEnd, ended) : ended(null)
+      alive() ? this.plan.log.marks.raisePurge(cleaning.purgedEnd, ended) : ended(null)
     inOrder([visits, finish, mark], (failed) => file.close((unclosed) => done(failed ?? unclosed)))
   }
 

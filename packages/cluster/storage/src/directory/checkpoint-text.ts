@@ -1,5 +1,6 @@
 // Kafka's text formats for checkpoints. Every parser returns null for incomplete or damaged text.
 import { isUuid, type Uuid } from '@millrace/base'
+import type { Mark, StoredMarks } from '../log/compacted-log.ts'
 import type { EpochStart } from '../types.ts'
 import { dirName } from '../disk/file-names.ts'
 
@@ -50,6 +51,21 @@ export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
     epochs.push({ epoch, startOffset })
   }
   return epochs
+}
+
+/** One line, of which older releases read the first two numbers. */
+export function encodeMarks(purge: Mark, compaction: Mark): Uint8Array {
+  return encodeLines([`${purge.epoch} ${purge.endOffset} ${compaction.epoch} ${compaction.endOffset}`])
+}
+
+export function parseMarks(bytes: Uint8Array): StoredMarks | null {
+  const numbers = parseLines(bytes)?.[0]?.split(' ').map(wholeNumber) ?? []
+  const markAt = (at: number): Mark | null => {
+    const [epoch = null, endOffset = null] = numbers.slice(at)
+    return epoch === null || endOffset === null ? null : { epoch, endOffset }
+  }
+  const purge = markAt(0)
+  return purge === null || numbers.includes(null) ? null : { purge, compaction: markAt(2) }
 }
 
 export function encodePartitionMetadata(topicId: Uuid): Uint8Array {

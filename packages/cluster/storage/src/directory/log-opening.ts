@@ -11,8 +11,8 @@ import { Segment } from '../segment/segment.ts'
 import type { LogChanges } from '../journal/changes.ts'
 import type { SettledLog } from '../journal/settled-file.ts'
 import { EpochHistory } from '../log/epoch-history.ts'
-import type { LogState } from '../log/partition-log.ts'
-import { readPurgeMark } from '../log/purge-mark.ts'
+import type { LogState } from '../log/log-state.ts'
+import { readMarks } from '../log/compaction-marks.ts'
 import { markQuarantined, reasonOf, REPAIRED } from '../log/quarantine.ts'
 import { completeSwaps } from '../compaction/swap.ts'
 import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
@@ -388,8 +388,8 @@ class Opening {
     const opened = { kind: 'log', state, recovered, changes, expected, settled, listing } as const
     if (!listing.hasPurgeMark) return this.done(null, opened)
     const committed = { epoch: Math.max(epochs.lastEpoch, 0), endOffset: expected.highWatermark }
-    readPurgeMark(world, dir, (error, mark) =>
-      this.done(error, { ...opened, state: { ...state, purgeMark: mark ?? committed } }),
+    readMarks(world, dir, (error, marks) =>
+      this.done(error, { ...opened, state: { ...state, marks: marks ?? { purge: committed, compaction: committed } } }),
     )
   }
 

@@ -16,6 +16,8 @@ interface JournalFile {
   position: number
   /** The number of its last group. */
   last: number
+  /** It gets no more groups, and is removed instead of reused. */
+  isRetired?: true
 }
 
 /** The position of a group in a file. */
@@ -37,6 +39,8 @@ export interface JournalFilesOptions {
  * it. Free files are overwritten in place, which saves the file system from allocating blocks.
  */
 export class JournalFiles {
+  /** Some files may have records of an earlier process. */
+  hasInherited = false
   private readonly options: JournalFilesOptions
   private active: JournalFile | null = null
   private full: JournalFile[] = []
@@ -57,6 +61,7 @@ export class JournalFiles {
   adopt({ own, taken }: Slots, done: Done<void>): void {
     const { disk, path, fileBytes } = this.options
     this.taken = taken
+    this.hasInherited = own.length > 0
     this.slots = own.reduce((max, slot) => Math.max(max, slot + 1), 0)
     const openOne = (slot: number, ended: Done<void>): void => {
       const name = `${path}/${journalFileName(slot)}`
@@ -74,7 +79,8 @@ export class JournalFiles {
   /** The position of the next group in the active file; null if a new file must begin. */
   place(bytes: number): GroupPlace | null {
     const { active } = this
-    if (active === null || (active.position > 0 && active.position + bytes > this.options.fileBytes)) return null
+    if (active === null || active.isRetired === true) return null
+    if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
     const { position, file } = active
     const end = position + bytes
     const grown = Math.min(
@@ -132,9 +138,18 @@ export class JournalFiles {
   release(firstNeeded: number): void {
     while ((this.full[0]?.last ?? firstNeeded) < firstNeeded) {
       const freed = this.full.shift() as JournalFile
-      if (this.free.length < LIMITS.journalFreeFiles && freed.file.size <= this.options.fileBytes) this.free.push(freed)
+      const isReusable = freed.isRetired !== true && freed.file.size <= this.options.fileBytes
+      if (isReusable && this.free.length < LIMITS.journalFreeFiles) this.free.push(freed)
       else this.drop(freed, () => undefined)
     }
+  }
+
+  /** Removes each of the current files as soon as no replay needs it. */
+  retire(): void {
+    this.hasInherited = false
+    for (const file of this.free.splice(0)) this.drop(file, () => undefined)
+    for (const file of this.full) file.isRetired = true
+    if (this.active !== null) this.active.isRetired = true
   }
 
   private drop(dropped: JournalFile, done: Done<void>): void {

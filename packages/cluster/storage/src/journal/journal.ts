@@ -1,4 +1,4 @@
-import { type Done, IoError, isShortage, LIMITS, retains, type Timer, type World } from '@millrace/base'
+import { type Done, IoError, isShortage, LIMITS, retains, type Timer, type World, ZERO_UUID } from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import { inOrder } from '../disk/flow.ts'
@@ -6,7 +6,7 @@ import type { Chunk, TailCache } from '../segment/tail-cache.ts'
 import { JournalBacklog, retainedBy } from './backlog.ts'
 import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
-import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
+import { headerBytes, type JournalOp, JOURNAL_ID_BYTES, journalKey } from './format.ts'
 import { type Group, groupCount, groupOf, type JournaledLog, type Pending } from './group.ts'
 import { largeAppendsOf, syncLargeAppends } from './large-appends.ts'
 import type { Slots } from './slots.ts'
@@ -44,6 +44,10 @@ const NO_BATCHES: readonly Uint8Array[] = []
 const NO_PAYLOAD = { bytes: 0, slab: null, at: 0, batches: NO_BATCHES }
 /** The backoff before retrying a write that failed for lack of a resource. */
 const RETRY_US = 1_000_000
+/** New files are slower to write than reused ones, so one erasure serves all requests of this period. */
+const ERASE_DELAY_US = 60_000_000
+/** An entry that belongs to no log, so a replay ignores it. */
+const NO_OP = { key: journalKey(ZERO_UUID, 0), op: 'trim', from: 0, end: 0, log: null, generation: 0 } as const
 
 /**
  * Makes appends durable: one journal for all logs of a directory. Every change of a log goes to the page cache of its segments and to the
@@ -64,6 +68,7 @@ export class Journal {
   private asked = false
   /** The backoff timer after a shortage. */
   private timer: Timer | null = null
+  private eraseTimer: Timer | null = null
   /** The next group waits for the syncs of its large appends. */
   private syncing = false
   private writing = false
@@ -170,10 +175,32 @@ export class Journal {
     inOrder(steps, done)
   }
 
+  /** Whether files of an earlier process are reused and have not been erased. */
+  get hasInheritedFiles(): boolean {
+    return this.files.hasInherited
+  }
+
+  /** Replaces all files. They keep released records until these are overwritten, which never happens on an idle node. */
+  eraseSoon(): void {
+    if (!this.ended) this.eraseTimer ??= this.options.world.timers.after(ERASE_DELAY_US, () => this.erase())
+  }
+
+  /** The first group begins a new file. The second one follows a checkpoint, and so releases the old files. */
+  private erase(): void {
+    this.eraseTimer = null
+    if (this.options.space.full) return this.eraseSoon()
+    this.files.retire()
+    const addGroup = (done: Done<void>): void => this.push({ ...NO_OP, ...NO_PAYLOAD, done })
+    inOrder([addGroup, (done) => this.checkpoints.next(done), addGroup], (error) => {
+      if (error !== null) this.eraseSoon()
+    })
+  }
+
   /** Stops writing. Queued entries fail, and so do calls of `flush`, in a later turn. */
   end(): void {
     this.ended = true
     this.timer?.cancel()
+    this.eraseTimer?.cancel()
     this.backlog.end()
     this.checkpoints.end(this.endedError())
     const abandoned = this.pending

@@ -18,11 +18,12 @@ import type { Segment, SegmentSources } from '../segment/segment.ts'
 import { LogDamage, Unreadable } from '../segment/segment-file.ts'
 import { LogTail, OWN_MEMORY } from '../segment/tail-cache.ts'
 import { journalKey } from '../journal/format.ts'
+import { CompactionMarks } from './compaction-marks.ts'
 import { DEFAULT_LOG_CONFIG } from './config.ts'
 import type { LogEndCheck } from './end-check.ts'
 import type { EpochHistory } from './epoch-history.ts'
+import type { LogState } from './log-state.ts'
 import type { ProducerSnapshots } from './producer-snapshots.ts'
-import { PurgeMark } from './purge-mark.ts'
 import { lastCopyWarning, markQuarantined, type QuarantineMark } from './quarantine.ts'
 import { LogReads } from './reads.ts'
 import { LogRetention } from './retention.ts'
@@ -32,26 +33,6 @@ import type { LogServices } from './services.ts'
 import { LogSync } from './sync.ts'
 import { LogTruncation } from './truncation.ts'
 import { LogWriter } from './writer.ts'
-
-/** The initial state of a log, from its creation or its recovery. */
-export interface LogState {
-  readonly topic: string
-  readonly topicId: Uuid
-  readonly partition: number
-  readonly dir: string
-  /** At least one, by base offset. */
-  readonly segments: Segment[]
-  readonly epochs: EpochHistory
-  readonly logStart: number
-  readonly endOffset: number
-  readonly durableEnd: number
-  readonly highWatermark: number
-  readonly cleanedEnd?: number
-  readonly purgeMark?: EpochEnd
-  readonly quarantined: string | null
-  readonly quarantineMark?: QuarantineMark | null
-  readonly repaired?: boolean
-}
 
 /**
  * A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. This class has the state. Writer, truncation,
@@ -73,7 +54,7 @@ export class SegmentedLog implements PartitionLog {
   readonly writer: LogWriter
   readonly truncation: LogTruncation
   readonly reads: LogReads
-  readonly purgeMark: PurgeMark
+  readonly marks: CompactionMarks
   readonly retention: LogRetention
   config: LogConfig
   events: LogEvents = { durable: () => undefined, failed: () => undefined }
@@ -134,7 +115,7 @@ export class SegmentedLog implements PartitionLog {
     this.writer = new LogWriter(this)
     this.truncation = new LogTruncation(this)
     this.reads = new LogReads(this)
-    this.purgeMark = new PurgeMark(this, state.purgeMark ?? null)
+    this.marks = new CompactionMarks(this, state.marks ?? null)
     this.retention = new LogRetention(this)
     this.search = new LogSearch(this)
     this.active.writable = true
@@ -149,7 +130,11 @@ export class SegmentedLog implements PartitionLog {
   }
 
   get purgedEnd(): number {
-    return this.purgeMark.end
+    return this.marks.purgedEnd
+  }
+
+  get compactionMark(): EpochEnd {
+    return this.marks.compaction
   }
 
   get observer(): BatchObserver | null {
@@ -277,7 +262,11 @@ export class SegmentedLog implements PartitionLog {
   }
 
   adoptPurge(mark: EpochEnd, done: Done<void>): void {
-    this.purgeMark.adopt(mark, (error) => done(this.closed ? null : error))
+    this.marks.adoptPurge(mark, (error) => done(this.closed ? null : error))
+  }
+
+  adoptCompaction(mark: EpochEnd, done: Done<void>): void {
+    this.marks.adoptCompaction(mark, (error) => done(this.closed ? null : error))
   }
 
   checkpointHighWatermark(offset: number): void {
@@ -323,9 +312,14 @@ export class SegmentedLog implements PartitionLog {
 
   /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
   damaged(error: LogDamage): void {
-    if (!(error instanceof Unreadable) || this.events.isLastCopy?.() !== true) return this.quarantine(error.message)
+    if (error instanceof Unreadable) this.quarantineUnlessLastCopy(error.message)
+    else this.quarantine(error.message)
+  }
+
+  quarantineUnlessLastCopy(reason: string): void {
+    if (this.events.isLastCopy?.() !== true) return this.quarantine(reason)
     this.warnOfLastCopy ??= lastCopyWarning(this.services.world, this.dir)
-    if (!this.closed) this.warnOfLastCopy(error.message)
+    if (!this.closed) this.warnOfLastCopy(reason)
   }
 
   /** Quarantines the log if `run` finds damage, and rethrows the error. */

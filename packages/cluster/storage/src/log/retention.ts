@@ -1,7 +1,7 @@
 import { type Done, type Steps } from '@millrace/base'
 import { attempted, eachLimited } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
-import { Unreadable } from '../segment/segment-file.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import { dueBytes } from './dirty-part.ts'
 import type { SegmentedLog } from './partition-log.ts'
 import type { LocalRetention, RetentionLimits, RetentionOptions, RetentionQuery } from './retention-types.ts'
@@ -159,9 +159,7 @@ export class LogRetention implements RetentionQuery {
       const successor = segments[reasons.length + 1]
       const end = successor?.baseOffset ?? log.endOffset
       if (end > below || (successor === undefined && segment.size === 0)) break
-      // The last segment has no records either if all were deleted. Its space is needed on a full disk, and in a tiered log.
-      const mayGo = successor !== undefined || services.space.full || config.local !== undefined
-      if (mayGo && end <= log.logStart) reasons.push(null)
+      if (end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
       else if (makesRoom && excess > retentionBytes) reasons.push(LOWERED)
       else if (deletes && retentionMs >= 0 && this.isExpired(segment, { nowMs, retentionMs, isLocal }, mayRead))
@@ -217,14 +215,19 @@ export class LogRetention implements RetentionQuery {
     return modifiedMs - largest <= TOLERANCE_MS || nowMs - modifiedMs <= TOLERANCE_MS ? 'young' : 'unread'
   }
 
-  /** Infinity if the segment cannot be read. That is treated as corruption: otherwise the log would silently grow forever. */
+  /**
+   * Infinity if the segment must stay for now. Damage must not end retention: the log is copied again from another replica or, if there is
+   * none, the segment expires once both its index and its last write are old.
+   */
   private lastTimestamp(segment: Segment): number {
+    const { log } = this
+    const { disk } = log.services.world
     try {
-      return segment.lastTimestampNow(this.log.services.world.disk)
+      return segment.lastTimestampNow(disk)
     } catch (error) {
-      if (!(error instanceof Unreadable)) throw error
-      this.log.damaged(error)
-      return Number.POSITIVE_INFINITY
+      if (!(error instanceof LogDamage)) throw error
+      log.quarantineUnlessLastCopy(error.message)
+      return log.isUsable ? Math.max(segment.largestTimestampNow(disk), segment.modifiedMs) : Number.POSITIVE_INFINITY
     }
   }
 

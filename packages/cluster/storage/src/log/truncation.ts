@@ -251,12 +251,8 @@ export class LogTruncation {
    *   On a full disk they are dropped at once, because their sync may wait for the space that they take.
    */
   advanceLogStart(offset: number): void {
-    const { log } = this
-    const before = log.logStart
-    this.moveStart(Math.min(offset, log.endOffset))
-    const { journal, space } = log.services
-    // With a journal nothing was left over before, unless a segment without records became the last but one on a full disk or in a tiered log.
-    if (log.logStart > before || journal === null || space.full || log.config.local !== undefined) this.dropBelowStart()
+    this.moveStart(Math.min(offset, this.log.endOffset))
+    this.dropBelowStart()
   }
 
   /** Drops only a few segments. The next ones follow when the files of these are renamed. */

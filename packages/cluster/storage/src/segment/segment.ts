@@ -320,7 +320,7 @@ export class Segment implements FileOwner {
     return this.indexedTimestamp.timestamp
   }
 
-  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `Unreadable`. */
+  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `LogDamage`. */
   lastTimestampNow(disk: Disk): number {
     if (this.lastTimestamp !== null) return this.lastTimestamp
     const last = attempt(() => this.index.offsets.lastNow(disk))
@@ -334,11 +334,11 @@ export class Segment implements FileOwner {
           largest = Math.max(largest, maxTimestamp(bytes, at))
           return true
         })
-        if (end.why === 'end') this.lastTimestamp = largest
-        return this.lastTimestamp ?? Number.POSITIVE_INFINITY
+        if (end.why === 'damage') throw new LogDamage(this.logPath, `${end.detail}, at byte ${end.position}`)
+        return (this.lastTimestamp = largest)
       })
     } catch (error) {
-      if (!(error instanceof IoError) || error instanceof Unreadable) throw error
+      if (!(error instanceof IoError) || error instanceof LogDamage) throw error
       if (error.code === 'ENOENT' && this.size > 0) throw new Unreadable(this.logPath, 0, error)
       return Number.POSITIVE_INFINITY
     }

@@ -91,3 +91,28 @@ it('the last copy is quarantined if the first append after a start cannot read t
   expect(() => log.append([batchAt({ at: 100 })], T0)).toThrow('EIO')
   expect(reports).toMatchObject({ rot: expect.stringContaining('cannot be read'), error: null })
 })
+
+describe('damage in an old segment does not end retention', () => {
+  const garble = ({ disk }: SimWorld): void => void disk.file(FILE).content.fill(0, 200)
+
+  it('because the log is quarantined if another replica is in sync', () => {
+    const { world, log } = reopened()
+    garble(world)
+    log.applyRetention(100, 2 * T0)
+    expect(log.quarantined).toContain(FILE)
+  })
+
+  it.each(Object.entries({ ...FAULTS, 'has invalid headers': garble }))(
+    'because the last copy deletes a segment that %s once its last write has expired',
+    (_, spoil) => {
+      const { world, log, reports } = reopened()
+      log.attach(Object.assign(reports, { isLastCopy: () => true }))
+      spoil(world)
+      expect(log.applyRetention(100, world.clock.wallMs())).toBe(0)
+      expect(log.applyRetention(100, 2 * T0)).toBe(100)
+      world.run(1_000_000)
+      expect([log.quarantined, reports.error]).toEqual([null, null])
+      expect(world.lines.filter(({ event }) => event.includes('no other replica is in sync'))).toHaveLength(1)
+    },
+  )
+})

@@ -79,6 +79,7 @@ export class ClusterInvariants implements Invariants {
       nextMinimums: (topic) =>
         hasDividedDecisions(this.metadata.image) ? (options.requestedMinimums?.(topic) ?? []) : [],
       limited: (topic) => hasRetention(this.metadata.image, topic),
+      deletedEnd: ({ topicId, partition }) => this.metadata.image.deletedEnd(topicId, partition),
       tierHead: ({ topicId, partition }) => this.metadata.image.tierHead(topicId, partition),
       brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
       isFull: ({ replicas, directories }, id) =>

@@ -91,8 +91,10 @@ export class MetadataChecks {
   private takePartition(index: number, now: PartitionImage): void {
     const key = partitionKey(now.topicId, now.partition)
     const old = this.partitions.asOf(key, index) ?? null
-    // Only the head of its remote tier has changed.
-    if (this.image.tierHead(now.topicId, now.partition) !== null && isDeepStrictEqual(now, old)) return
+    // Only its log start or the head of its remote tier has changed.
+    const { topicId, partition } = now
+    const hasHead = this.image.tierHead(topicId, partition) !== null || this.image.deletedEnd(topicId, partition) > 0
+    if (hasHead && isDeepStrictEqual(now, old)) return
     this.partitions.set(key, index, now)
     const name = (): string => nameOf(now)
     this.isrIsActive(now)

@@ -47,6 +47,8 @@ export class PartitionModel {
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
   private readonly elected = new Map<number, number>()
+  /** By leader epoch: the offset below which the records were deleted before its election. */
+  private readonly deletedBefore = new Map<number, number>()
   private readonly rules: PartitionRules
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
   private readonly left = new Set<number>()
@@ -80,6 +82,7 @@ export class PartitionModel {
   decided(now: PartitionImage, old: PartitionImage): void {
     this.state = now
     this.elected.set(now.leaderEpoch, now.leader)
+    if (now.leaderEpoch > old.leaderEpoch) this.deletedBefore.set(now.leaderEpoch, this.rules.deletedEnd(now))
     countChange(this.rules, now, old)
     if (old.leader !== -1) this.lastComplete = now.elr.length > 0 ? now.elr : [...old.isr, ...old.elr]
     // If all replicas are empty, any of them may lead.
@@ -243,6 +246,7 @@ export class PartitionModel {
       'LeaderIsElected',
       () => `${name} leads epoch ${epoch}, but the controller has elected ${this.elected.get(epoch) ?? 'no replica'}`,
     )
+    watch.checkDeleted(this.deletedBefore.get(epoch) ?? 0)
     if (epoch === this.uncleanEpoch) this.acceptLoss(mirror, replica.log.endOffset)
     if (this.uncleanEpoch >= 0 && epoch >= this.uncleanEpoch) this.adopt(watch, epoch)
     let committedBefore = 0
@@ -273,8 +277,8 @@ export class PartitionModel {
   private advanced(watch: ReplicaWatch, from: number): void {
     const { mirror, replica, name } = watch
     const { highWatermark: to, leaderEpoch: epoch, inspection } = replica.machine
-    // The high watermark follows the start of the remote tier, which commits nothing new.
-    const isDeleted = to <= Math.min(this.end, this.rules.tierHead(this.state)?.startOffset ?? 0)
+    // The high watermark follows the log start in the metadata, which commits nothing new.
+    const isDeleted = to <= Math.min(this.end, this.rules.deletedEnd(this.state))
     demand(
       watch.hadMinInSync || watch.hasMinInSync || isDeleted,
       'MinIsr',

@@ -12,6 +12,7 @@ export interface PartitionRules {
   /** Whether the topic has a retention limit. Then each replica moves its log start by itself, at slightly different times. */
   limited(topic: string): boolean
   tierHead(partition: PartitionImage): TierHead | null
+  deletedEnd(partition: PartitionImage): number
   /** The epoch of the registered broker. */
   brokerEpoch(id: number): number | undefined
   /** Whether the broker's replica is in a full log directory. */

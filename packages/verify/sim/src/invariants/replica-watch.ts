@@ -59,6 +59,16 @@ export class ReplicaWatch {
     model.reread(this, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)
   }
 
+  /** A new leader neither serves nor reuses the offsets that were deleted before its election. */
+  checkDeleted(deletedEnd: number): void {
+    const { logStart } = this.replica.log
+    demand(
+      logStart >= deletedEnd,
+      'DeletedStaysDeleted',
+      () => `${this.name} leads with log start ${logStart}, but the records below ${deletedEnd} were deleted`,
+    )
+  }
+
   /** Checks that need only this replica. */
   check(): void {
     const { name, mirror, replica } = this

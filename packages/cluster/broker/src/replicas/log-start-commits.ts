@@ -1,0 +1,75 @@
+import { ErrorCode } from '@millrace/base'
+import type { TierRequests } from '../controller-link/tier-requests.ts'
+import type { PartitionLogger } from '../partition-logger.ts'
+import type { LogStartWaiters } from './log-start-waiters.ts'
+import type { ReplicaState } from './replica-state.ts'
+
+const UNSUPPORTED =
+  'the controller is too old to record DeleteRecords, so only the in-sync replicas confirm it: repeat it after the upgrade'
+
+type Replica = ReplicaState & { touch(): void }
+
+interface CommitServices {
+  readonly membership: { readonly tiers: TierRequests }
+  readonly partitionLogger: PartitionLogger
+}
+
+/**
+ * Commits the offsets of DeleteRecords requests to the metadata log, where every later leader finds them. One commit is in flight, however many
+ * clients ask.
+ */
+export class LogStartCommits {
+  private readonly replica: Replica
+  private readonly services: CommitServices
+  private readonly waiters: LogStartWaiters
+  /** An offset was checked against the log of its leader epoch, and counts only in that one. */
+  private next: { readonly leaderEpoch: number; readonly startOffset: number } | null = null
+  private isCommitting = false
+  /** The offset that a controller of an older release could not record. */
+  private unsupportedEnd = 0
+
+  constructor(replica: Replica, services: CommitServices, waiters: LogStartWaiters) {
+    this.replica = replica
+    this.services = services
+    this.waiters = waiters
+  }
+
+  /** Requests up to this offset do not wait for the controller. */
+  get completedEnd(): number {
+    return Math.max(this.replica.deletedEnd, this.unsupportedEnd)
+  }
+
+  raise(offset: number): void {
+    const { deletedEnd, machine } = this.replica
+    if (offset <= deletedEnd) return
+    this.unsupportedEnd = 0
+    const { leaderEpoch } = machine
+    if (this.next?.leaderEpoch !== leaderEpoch || this.next.startOffset < offset)
+      this.next = { leaderEpoch, startOffset: offset }
+    if (!this.isCommitting) this.commit()
+  }
+
+  private commit(): void {
+    const { next } = this
+    const { topicId, partition } = this.replica.image
+    this.next = null
+    this.isCommitting = next !== null
+    if (next === null) return
+    this.services.membership.tiers.commit({ ...next, topicId, partition, next: null }, (error) => {
+      if (error !== ErrorCode.NONE) this.failed(error, next.startOffset)
+      this.commit()
+    })
+  }
+
+  private failed(error: ErrorCode, offset: number): void {
+    const { topic, partition, settings } = this.replica
+    // The previous release accepts commits only for tiered topics.
+    const isUnsupported = error === ErrorCode.UNSUPPORTED_VERSION || error === ErrorCode.INVALID_CONFIG
+    // Otherwise the controller knows a newer leader epoch, or has not responded. Clients retry after both errors.
+    if (!isUnsupported || settings.config.remoteStorageEnable)
+      return this.waiters.failAll(error === ErrorCode.REQUEST_TIMED_OUT ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.services.partitionLogger.warn({ topic, partition, offset }, UNSUPPORTED)
+    this.unsupportedEnd = offset
+    this.replica.touch()
+  }
+}
