@@ -8,59 +8,15 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import {
-  type ClockReading,
-  BrokerFrame,
-  ControllerFrame,
-  Hello,
-  type Heartbeat,
-  PROTOCOL_VERSION,
-  type Register,
-  RpcDecodeError,
-} from '@millrace/rpc'
+import { BrokerFrame, ControllerFrame, Hello, PROTOCOL_VERSION, RpcDecodeError } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
 import { type KnownController, KnownControllers, type KnownControllersConfig } from './known-controllers.ts'
+import type { ControllerFrameOf, ControllerSessionHandler } from './session-handler.ts'
 import { afterTicks } from './tick-timeout.ts'
-
-export type ControllerFrameOf<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { kind: K }>
-/** Frames that the controller sends on an active session, without those that the session handles itself. */
-export type SessionFrame = ControllerFrameOf<
-  'records' | 'snapshot' | 'alterReply' | 'forwardReply' | 'producerIds' | 'tiersReply'
->
 
 export interface ControllerSessionConfig extends KnownControllersConfig {
   readonly sessionTimeoutMs: number
-}
-
-/** The broker's side of the session: what it sends, and how it reacts. */
-export interface ControllerSessionHandler {
-  /** The last metadata entry to which the broker has reacted. */
-  readonly followedIndex: number
-  hello(): Hello
-  register(): Register
-  heartbeat(): Heartbeat
-  /** Milliseconds until the next heartbeat. */
-  heartbeatMs(): number
-  /** The controller accepted the registration. Returns why this broker can't accept the controller, or null. */
-  registered(registered: ControllerFrameOf<'registered'>): string | null
-  registrationRefused(refused: ControllerFrameOf<'registrationRefused'>): void
-  /** From now on frames can be sent. */
-  active(): void
-  /** The session ended: requests without a response are lost. */
-  lost(): void
-  /** The connection to the active controller broke. Called after `lost`. */
-  broke(controllerId: number): void
-  /** The controller confirmed the broker epoch in an exchange that began after the last pause of this process. */
-  epochConfirmed(): void
-  /** `confirmedUs` has advanced. */
-  metadataConfirmed(): void
-  heartbeatAcknowledged(): void
-  clocksReported(clocks: readonly ClockReading[], sentUs: number): void
-  /** The controller still leads, and the registration or a heartbeat waits for its turn. */
-  keptAlive(): void
-  mayShutDown(): void
-  received(frame: SessionFrame): void
 }
 
 type Phase = 'idle' | 'registering' | 'active' | 'ended'

@@ -9,12 +9,8 @@ import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
 import { AlterRequests } from './alter-requests.ts'
 import { BrokerFailures } from './broker-failures.ts'
-import {
-  type ControllerFrameOf,
-  ControllerSession,
-  type ControllerSessionHandler,
-  type SessionFrame,
-} from './controller-session.ts'
+import { ControllerSession } from './controller-session.ts'
+import type { ControllerFrameOf, ControllerSessionHandler, SessionFrame } from './session-handler.ts'
 import { type DiskReport, offlineOf } from './disk-report.ts'
 import { Forwards } from './forwards.ts'
 import { CollectedChanges } from './image-changes.ts'

@@ -40,6 +40,7 @@ function follower() {
   const services = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addReplicated: () => pending++ } }
   const guardedLog = {
     held: false,
+    adoptCompaction: () => {},
     append: (batches: readonly Uint8Array[]) => {
       writes.push(batches)
       log.endOffset += 2 * batches.length
