@@ -104,7 +104,6 @@ class BrokerNode implements Broker, BrokerInspection {
   readonly counters = brokerCounters()
   private readonly slots = new ReplicaSlots()
   private readonly ignoredSettings: IgnoredSettings
-  private readonly clock: TrustedClock
   private readonly membership: Membership
   private readonly disks: DiskParts
   private readonly streams: ReplicationStreams
@@ -122,9 +121,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const schedule = (): void => turn.schedule()
     const partitionLogger = new PartitionLogger(host.log, schedule)
     const { counters, slots: replicas } = this
-    const clock = (this.clock = new TrustedClock(host, config.nodeId))
-    const trusted = Object.create(host, { clock: { value: clock } }) as World
-    const { directories, world } = createDirectories({ world: trusted, config, counters, partitionLogger })
+    const { directories, world, clock } = createDirectories({ world: host, config, counters, partitionLogger })
     const common = { world, config, brokerId: config.nodeId, counters, partitionLogger, schedule }
     const membership = new Membership(common)
     const { image } = membership
@@ -217,7 +214,7 @@ class BrokerNode implements Broker, BrokerInspection {
       registrationFailed: (error) => lifecycle.registrationFailed(error),
       mayShutDown: () => lifecycle.mayShutDown(),
     }
-    membership.connect(diskReport, events, this.clock)
+    membership.connect(diskReport, events, this.disks.clock)
   }
 
   /** Applies a change of the metadata image to all parts. The replicas may take many turns, and clients that wait for an election wait for them. */
@@ -272,7 +269,7 @@ class BrokerNode implements Broker, BrokerInspection {
       fenced: membership.fenced,
       isolation: membership.failures.isolation,
       metadataIndex: membership.image.index,
-      clock: this.clock.status(),
+      clock: this.disks.clock.status(),
       sleeps: membership.pauseDetector.pauses,
       partitions: { ...slots.phases(), leaders, underMinIsr, underReplicated },
       leaderlessPartitions: leaderlessPartitions(membership.image).length,
@@ -316,16 +313,23 @@ interface DiskParts {
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
   readonly usedProducerIds: UsedProducerIds
+  readonly clock: TrustedClock
   readonly clockCheckpoints: ClockCheckpoints
   readonly tasks: PeriodicTasks
   readonly fullDirectories: FullDirectories
 }
 
-/** The log directories, and the world for all other parts, whose disk calls fail instead of waiting for a stalled directory. */
-function createDirectories(parts: Omit<LogDirectoriesParts, 'observe'>): { directories: LogDirectories; world: World } {
-  const directories = new LogDirectories({ ...parts, observe: () => new ReplicaProducers() })
+/** The log directories, and the world for all other parts: it has the trusted clock, and its disk calls fail instead of waiting for a stalled directory. */
+function createDirectories(parts: Omit<LogDirectoriesParts, 'observe'>): {
+  directories: LogDirectories
+  world: World
+  clock: TrustedClock
+} {
+  const clock = new TrustedClock(parts.world, parts.config.nodeId)
+  const world = Object.create(parts.world, { clock: { value: clock } }) as World
+  const directories = new LogDirectories({ ...parts, world, observe: () => new ReplicaProducers() })
   const disk = stallProofDisk(parts.world.disk, directories.list)
-  return { directories, world: Object.create(parts.world, { disk: { value: disk } }) as World }
+  return { directories, clock, world: Object.create(world, { disk: { value: disk } }) as World }
 }
 
 /** The parts that maintain the log directories. */
@@ -340,7 +344,7 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const fullDirectories = new FullDirectories({ world, image, directories, replicas, expediteRetention, heartbeatSoon })
   const usedProducerIds = new UsedProducerIds(world, directories.list)
   const clockCheckpoints = new ClockCheckpoints(world, shared.clock, directories.list)
-  return { directories, stamps, clockCheckpoints, usedProducerIds, tasks, fullDirectories }
+  return { directories, stamps, clock: shared.clock, clockCheckpoints, usedProducerIds, tasks, fullDirectories }
 }
 
 interface ShareParts {

@@ -2,7 +2,7 @@ import type { Disk, Done, IoError, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import type { CompactedLog } from './log/compacted-log.ts'
 import type { LargeState } from './log/large-state.ts'
-import type { LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
+import type { CompactionSettings, LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
@@ -50,25 +50,7 @@ export interface CompactionCounts {
   readonly waitingSinceMs: number | null
 }
 
-/** Limits for the compaction of a directory's logs. */
-export interface CompactionSettings {
-  /** Reads and writes together; infinity for no limit. */
-  readonly bytesPerSecond: number
-  /** Memory for the keys of the log that is being compacted. */
-  readonly keyMapBytes: number
-  /** The time that decides whether records and tombstones are old enough; without it the wall clock does. */
-  readonly nowMs?: () => number
-  /** What is known about the error of `nowMs`; without it there is none. */
-  readonly tombstoneClock?: () => TombstoneClock
-}
-
-/** Keeps a wrong clock from shortening `delete.retention.ms`. */
-export interface TombstoneClock {
-  /** A delete horizon is permanent, so it is set only while the time is certain. */
-  readonly isCertain: boolean
-  /** Corrects a timestamp that was taken while the wall clock was wrong. */
-  readonly correctTimestamp: (timestampMs: number) => number
-}
+export type { CompactionSettings, TombstoneClock } from './log/retention-types.ts'
 
 export interface LogEvents {
   /** All records below `end` are on disk. Ignore the call if `generation` is not the log's current one. */

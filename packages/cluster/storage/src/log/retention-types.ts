@@ -37,3 +37,23 @@ export interface RetentionQuery {
     nowMs: number,
   ): number
 }
+
+/** Limits for the compaction of a directory's logs. */
+export interface CompactionSettings {
+  /** Reads and writes together; infinity for no limit. */
+  readonly bytesPerSecond: number
+  /** Memory for the keys of the log that is being compacted. */
+  readonly keyMapBytes: number
+  /** The time that decides whether records and tombstones are old enough; without it the wall clock does. */
+  readonly nowMs?: () => number
+  /** What is known about the error of `nowMs`; without it there is none. */
+  readonly tombstoneClock?: () => TombstoneClock
+}
+
+/** Keeps a wrong clock from shortening `delete.retention.ms`. */
+export interface TombstoneClock {
+  /** A delete horizon is permanent, so it is set only while the time is certain. */
+  readonly isCertain: boolean
+  /** Corrects a timestamp that was taken while the wall clock was wrong. */
+  readonly correctTimestamp: (timestampMs: number) => number
+}

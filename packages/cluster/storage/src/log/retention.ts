@@ -16,8 +16,8 @@ const LOWERED = 'retention.bytes, which was lowered to free space on the full di
 /** The setting by which a segment is deleted; null if all of its records are below the log start. */
 type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 
-/** `unread`: the segment is expired by its batch headers, but its records must confirm that. */
-type Age = 'young' | 'expired' | 'unread'
+/** `unread`: the segment is expired by its batch headers, but its records must confirm that. `future`: its last write is old, but a record is dated in the future. */
+type Age = 'young' | 'expired' | 'unread' | 'future'
 
 /** What one check applies. */
 interface Check extends RetentionLimits {
@@ -182,11 +182,12 @@ export class LogRetention implements RetentionQuery {
     { nowMs, retentionMs, isLocal }: { nowMs: number; retentionMs: number; isLocal: boolean },
     mayRead: () => boolean,
   ): boolean {
-    // Deleting a local copy loses no record, so one that is dated in the future does not keep it.
-    if (isLocal && nowMs - this.correctTimestamp(segment.modifiedMs) > retentionMs) return true
     const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs, retentionMs) : null
     if (age === null || age === 'unread') this.survey(segment, nowMs)
-    return age === 'expired'
+    if (age !== 'future') return age === 'expired'
+    // Deleting a local copy loses no record, so one that is dated in the future does not keep it.
+    if (!isLocal) this.warnOfFuture(segment.largestTimestampNow(this.log.services.world.disk), nowMs)
+    return isLocal
   }
 
   private ageOf(segment: Segment, nowMs: number, retentionMs: number): Age {
@@ -199,10 +200,8 @@ export class LogRetention implements RetentionQuery {
     if (last === Number.POSITIVE_INFINITY) return 'young'
     const largest = last >= 0 ? last : segment.largestTimestampNow(disk)
     // If the records have no timestamps, use the time of the last write.
-    if (!isOld(largest >= 0 ? largest : segment.modifiedMs)) {
-      if (this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
-      return 'young'
-    }
+    if (!isOld(largest >= 0 ? largest : segment.modifiedMs))
+      return this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs) ? 'future' : 'young'
     // The timestamp of a clock that was ahead hides those of later records.
     if (largest > nowMs && !isOld(segment.modifiedMs)) return 'young'
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
