@@ -22,6 +22,7 @@ import { addDeadLetters } from './command-line/dead-letters.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
+import { addDisk } from './command-line/disks.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
@@ -58,6 +59,7 @@ export function createProgram(): Command {
   addTransaction(program)
   addQuota(program)
   addCluster(program)
+  addDisk(program)
   addQuorum(program)
   addAcl(program)
   addHealth(program)

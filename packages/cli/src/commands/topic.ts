@@ -136,7 +136,7 @@ async function tiersOf({ admin }: Client, { name, partitions }: TopicMetadata): 
     admin.logDirs.describe(undefined, { partitions: places }).catch(unknown('sizes')),
   ])
   const led = directories.flatMap(({ broker, replicas }) =>
-    replicas.filter(({ partition }) => partitions[partition]?.leader === broker),
+    replicas.filter(({ partition, moving }) => !moving && partitions[partition]?.leader === broker),
   )
   const replicas = new Map(led.map((replica) => [replica.partition, replica]))
   return partitions.map(({ partition }, at) => {

@@ -19,6 +19,8 @@ import { DirectoryStamps } from './directories/directory-stamps.ts'
 import { LogDirectories, type LogDirectoriesParts } from './directories/log-directories.ts'
 import { stallProofDisk } from './directories/stall-proof-disk.ts'
 import { UsedProducerIds } from './directories/used-producer-ids.ts'
+import { DiskMoves } from './disk-moves/disk-moves.ts'
+import { MoveList } from './disk-moves/move-list.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
@@ -112,6 +114,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly shareCoordinator: ShareCoordinator
   private readonly sharePartitions: LedSharePartitions
   private readonly replicaSet: ReplicaSet
+  private readonly diskMoves: DiskMoves
   private readonly pending: PendingReplicas
   readonly tiering: BrokerTiering | null
   private readonly lifecycle: Lifecycle
@@ -123,15 +126,15 @@ class BrokerNode implements Broker, BrokerInspection {
     const { counters, slots: replicas } = this
     const { directories, world, clock } = createDirectories({ world: host, config, counters, partitionLogger })
     const common = { world, config, brokerId: config.nodeId, counters, partitionLogger, schedule }
-    const membership = new Membership(common)
+    const membership = (this.membership = new Membership(common))
     const { image } = membership
     const ticks = new ReplicaTicks(config, world.clock.monotonicUs())
     const shared = { ...common, clock, membership, replicas, ticks }
-    const disks = createDiskParts({ ...shared, directories })
+    const disks = (this.disks = createDiskParts({ ...shared, directories }))
     const tiering = (this.tiering = createTiering({ ...shared, ...disks }))
-    const streams = new ReplicationStreams(shared)
+    const streams = (this.streams = new ReplicationStreams(shared))
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
-    const requests = new BrokerRequests(world, membership, config.nodeId)
+    const requests = (this.requests = new BrokerRequests(world, membership, config.nodeId))
     const served = new ServedReplicas({ config, clock: world.clock, slots: replicas, membership, directories })
     const { shareCoordinator, shareStates, sharePartitions } = createShareParts(broker, requests, served)
     const groups = new GroupCoordinator({ ...broker, shareStates, rebalanced: (event) => this.lags.rebalanced(event) })
@@ -155,25 +158,22 @@ class BrokerNode implements Broker, BrokerInspection {
         for (const part of [tiering?.uploads, groups, transactions, shareCoordinator]) part?.replicaChanged(replica)
       },
     }
-    const replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts })
-    const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet }
+    const replicaSet = (this.replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts }))
+    const diskMoves = (this.diskMoves = new DiskMoves({ ...shared, ...disks, slots: replicas, replicaSet }))
+    const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet, diskMoves }
     this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions, tiering })
     addStages(parts)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
-    this.membership = membership
-    this.disks = disks
-    this.streams = streams
     this.groups = groups
-    this.requests = requests
     this.shareCoordinator = shareCoordinator
     this.sharePartitions = sharePartitions
-    this.replicaSet = replicaSet
     this.pending = replicaParts.pending
     this.connect()
     this.context = {
       world: host,
       config,
       image,
+      logDirMoves: this.diskMoves,
       replicas: served,
       controller: membership,
       groups,
@@ -203,6 +203,10 @@ class BrokerNode implements Broker, BrokerInspection {
       offlineDirectories: () => directories.offline,
       fullDirectories: () => fullDirectories.reported,
       stamps: () => stamps.list,
+      details: () => ({
+        logDirs: directories.list.map(({ report }) => report),
+        assignments: this.diskMoves.assignments,
+      }),
       usedProducerIds,
     }
     const events: MembershipEvents = {
@@ -312,6 +316,7 @@ class BrokerNode implements Broker, BrokerInspection {
 interface DiskParts {
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
+  readonly moveList: MoveList
   readonly usedProducerIds: UsedProducerIds
   readonly clock: TrustedClock
   readonly clockCheckpoints: ClockCheckpoints
@@ -344,7 +349,9 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const fullDirectories = new FullDirectories({ world, image, directories, replicas, expediteRetention, heartbeatSoon })
   const usedProducerIds = new UsedProducerIds(world, directories.list)
   const clockCheckpoints = new ClockCheckpoints(world, shared.clock, directories.list)
-  return { directories, stamps, clock: shared.clock, clockCheckpoints, usedProducerIds, tasks, fullDirectories }
+  const { clock } = shared
+  const moveList = new MoveList(world, directories)
+  return { directories, stamps, moveList, clock, clockCheckpoints, usedProducerIds, tasks, fullDirectories }
 }
 
 interface ShareParts {

@@ -60,7 +60,7 @@ export class IgnoredSettings {
 
   private check(kind: Kind, name: string, settings: Properties): void {
     for (const [setting, value] of settings) {
-      if (isOnlyKafkas(kind, setting, value)) this.logOnlyKafkas(kind, setting)
+      if (isOnlyKafkas(kind, setting)) this.logOnlyKafkas(kind, setting)
       const problem = kind === 'topic' ? topicConfigProblem(setting, value) : brokerConfigProblem(setting, value)
       const key = `${kind}/${name}/${setting}=${value}`
       if (problem === null || !this.isFirst(key)) continue
@@ -83,8 +83,6 @@ export class IgnoredSettings {
   }
 }
 
-function isOnlyKafkas(kind: Kind, setting: string, value: string): boolean {
-  // Only `*` has an effect, and the empty value requests none.
-  if (setting === 'cordoned.log.dirs' && ['*', ''].includes(value.trim())) return false
+function isOnlyKafkas(kind: Kind, setting: string): boolean {
   return (kind === 'topic' ? TOPIC_KEYS : BROKER_KEYS).get(withoutListener(setting))?.effect === 'none'
 }

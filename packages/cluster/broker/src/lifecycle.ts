@@ -8,6 +8,8 @@ import { readBrokerEpoch, writeBrokerEpoch } from './directories/broker-epoch-fi
 import type { DirectoryStamps } from './directories/directory-stamps.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
 import type { UsedProducerIds } from './directories/used-producer-ids.ts'
+import type { DiskMoves } from './disk-moves/disk-moves.ts'
+import type { MoveList } from './disk-moves/move-list.ts'
 import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
@@ -34,6 +36,8 @@ export interface LifecycleParts {
   readonly tasks: PeriodicTasks
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
+  readonly moveList: MoveList
+  readonly diskMoves: DiskMoves
   readonly usedProducerIds: UsedProducerIds
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
@@ -92,7 +96,7 @@ export class Lifecycle {
       }
       const readEpoch = (): void => readBrokerEpoch(world.disk, directories, (epoch) => this.opened(epoch))
       const readClock = (): void => this.parts.clockCheckpoints.read(stamps.list, readEpoch)
-      stamps.read(() => usedProducerIds.read(readClock))
+      stamps.read(() => usedProducerIds.read(() => this.parts.moveList.load(readClock)))
     })
   }
 
@@ -140,6 +144,7 @@ export class Lifecycle {
     if (replicaSet.isCreating && now - this.appliedAtUs < LOG_CREATION_US) return
     this.phase = 'running'
     stamps.start()
+    this.parts.diskMoves.start()
     membership.ready()
   }
 
@@ -197,6 +202,7 @@ export class Lifecycle {
     membership.stopServing()
     directories.stop()
     tasks.end()
+    this.parts.diskMoves.stop()
     lags.end()
     this.parts.tiering?.stop()
     this.drainTimer?.cancel()
@@ -216,7 +222,8 @@ export class Lifecycle {
     pending.notify()
     this.started(null)
     this.later(() => this.silent?.())
-    this.parts.usedProducerIds.end(() => this.parts.clockCheckpoints.end(() => this.closeDirectories()))
+    const { usedProducerIds, clockCheckpoints, moveList } = this.parts
+    usedProducerIds.end(() => clockCheckpoints.end(() => moveList.flush(() => this.closeDirectories())))
   }
 
   private closeDirectories(): void {
@@ -229,8 +236,7 @@ export class Lifecycle {
     }
     // From here on, shutdown does not wait for a stalled disk.
     directories.stopWaiting()
-    const disk = directories.usable[0]?.logs.disk ?? world.disk
-    writeBrokerEpoch({ disk, log: world.log }, directories, membership.brokerEpoch, () => directories.close(closed))
+    writeBrokerEpoch(world, directories, membership.brokerEpoch, () => directories.close(closed))
   }
 
   private later(run: () => void): void {

@@ -228,8 +228,31 @@ export interface Replicas {
     readonly usableBytes: number
     readonly totalBytes: number
     readonly error: ErrorCode
+    readonly isCordoned: boolean
     readonly replicas: readonly Replica[]
+    /** The replicas that belong here and are out of service, for example while they are created or switch directories. */
+    readonly inactive: readonly StoredReplica[]
   }[]
+}
+
+/** A replica as DescribeLogDirs lists it. */
+export type StoredReplica = Pick<Replica, 'topic' | 'partition' | 'sizeBytes' | 'lag'>
+
+/** The log directory in which this broker's replica of a partition should be. */
+export interface LogDirTarget {
+  readonly topic: string
+  readonly partition: number
+  readonly path: string
+}
+
+/** The copy of a replica in the directory to which it is moving. Its lag is estimated from the sizes. */
+export type FutureReplica = StoredReplica & LogDirTarget
+
+/** Moves of replicas between the log directories of this broker. */
+export interface LogDirMoves {
+  /** Calls `done`, possibly at once, with Kafka's error code for each target. Accepted moves survive a restart. */
+  alter(targets: readonly LogDirTarget[], done: (errors: readonly ErrorCode[]) => void): void
+  futureReplicas(): readonly FutureReplica[]
 }
 
 /** Requests to the active controller. */
@@ -309,6 +332,7 @@ export interface BrokerContext {
   readonly config: BrokerConfig
   readonly image: ClusterImage
   readonly replicas: Replicas
+  readonly logDirMoves: LogDirMoves
   readonly controller: ControllerLink
   readonly groups: Groups
   readonly transactions: Transactions

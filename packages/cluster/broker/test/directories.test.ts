@@ -2,7 +2,8 @@ import { type DirEntry, type Disk, ErrorCode, IoError, readSmallFile, replaceSma
 import { describe, expect, it } from 'vitest'
 import { Cluster, eventually, type TestBroker } from './cluster.ts'
 import { promised } from './promised.ts'
-import { DirectoryQueues, type LogDirectories } from '../src/directories/log-directories.ts'
+import { DirectoryQueues } from '../src/directories/directory-queues.ts'
+import type { LogDirectories } from '../src/directories/log-directories.ts'
 import type { LogDirectory } from '../src/directories/log-directory.ts'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
 

@@ -266,6 +266,7 @@ export class FakeController {
       previousBrokerEpoch: frame.previousBrokerEpoch,
       damaged: frame.damaged,
       stamps: frame.stamps,
+      disks: frame.disks,
       nextProducerId: frame.nextProducerId,
       previousIsLive: false,
     })
@@ -301,6 +302,7 @@ export class FakeController {
       fullDirectories,
     })
     this.decide({ kind: 'stampDirectories', brokerId, brokerEpoch, stamps: frame.stamps })
+    if (frame.disks !== null && !this.deaf) this.decide({ ...frame.disks, kind: 'reportDisks', brokerId, brokerEpoch })
     if (frame.missingAtLeaders.length > 0)
       this.decide({ kind: 'replaceLeaders', brokerId, brokerEpoch, missing: frame.missingAtLeaders })
     const leads = [...this.image.partitionsOf(brokerId)].some(({ leader }) => leader === brokerId)
@@ -309,7 +311,13 @@ export class FakeController {
     const reply = { brokerEpoch, error, fenced, mayShutDown, committedIndex: this.index }
     this.clocks?.record(brokerId, frame.clock)
     const clocks = this.clocks?.report(this.image) ?? null
-    this.send(session, { kind: 'heartbeatReply', ...reply, clocks, controllers: this.controllers })
+    this.send(session, {
+      kind: 'heartbeatReply',
+      assignsDirectories: true,
+      ...reply,
+      clocks,
+      controllers: this.controllers,
+    })
   }
 
   private alter(session: Session, frame: FrameOf<'alterPartitions'>): void {

@@ -1,8 +1,9 @@
 import { ErrorCode, errorName } from '@millrace/base'
 import type { PeerStream, World } from '@millrace/base'
 import { type ControllerMachine, peerEndpointOf, type ResponseOf } from '@millrace/metadata'
-import type { BrokerFrame, Hello, Register } from '@millrace/rpc'
+import { type BrokerFrame, DIRECTORY_MOVES_SINCE, type Hello, type Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
+import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
 import type { ClockReadings } from './clock-readings.ts'
@@ -153,6 +154,8 @@ export class BrokerSessions implements SessionHandler {
       if (session.isOpen) this.decideHeartbeat(session, frame)
       if (stamps.length > 0)
         proposals.submit({ kind: 'stampDirectories', brokerId: session.brokerId, brokerEpoch, stamps }, () => {})
+      if (frame.disks !== null)
+        proposals.submit({ ...frame.disks, kind: 'reportDisks', brokerId: session.brokerId, brokerEpoch }, () => {})
       if (missingAtLeaders.length > 0) this.replaceLeaders(session, frame)
     })
   }
@@ -321,6 +324,8 @@ export class BrokerSessions implements SessionHandler {
     const committedIndex = this.parts.committed.index
     const controllers = flatAddresses(this.parts.quorum.controllers)
     const clocks = this.parts.clocks.report(this.parts.machine.image)
+    const { quorum, machine } = this.parts
+    const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, DIRECTORY_MOVES_SINCE).length === 0
     // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.
     session.feed.pump()
     session.send({
@@ -332,6 +337,7 @@ export class BrokerSessions implements SessionHandler {
       committedIndex,
       controllers,
       clocks,
+      assignsDirectories,
     })
   }
 

@@ -392,6 +392,7 @@ describe('the decisions of one turn', () => {
           missingAtLeaders: [],
           clock: null,
           offlinePaths: [],
+          disks: null,
           stamps: [],
           fullDirectories: [],
         })

@@ -145,8 +145,24 @@ export class FakeBroker implements BrokerContext {
         totalBytes: LONG_MAX,
         error: ErrorCode.NONE,
         replicas: [...this.local.values()],
+        inactive: [],
+        isCordoned: false,
       },
-      { path: '/data/b', usableBytes: -1, totalBytes: -1, error: ErrorCode.KAFKA_STORAGE_ERROR, replicas: [] },
+      {
+        path: '/data/b',
+        usableBytes: -1,
+        totalBytes: -1,
+        error: ErrorCode.KAFKA_STORAGE_ERROR,
+        replicas: [],
+        inactive: [],
+        isCordoned: false,
+      },
     ],
+  }
+
+  readonly logDirMoves: BrokerContext['logDirMoves'] = {
+    alter: (targets, done) =>
+      done(targets.map(({ path }) => (path === '/data/a' ? ErrorCode.NONE : ErrorCode.LOG_DIR_NOT_FOUND))),
+    futureReplicas: () => [],
   }
 }

@@ -3,6 +3,7 @@ import type { Uuid } from '@millrace/base'
 import { departures } from './departures.ts'
 import { outdatedDirectories, updatedStamps, stampsAfter } from './directory-stamps.ts'
 import { type BrokerImage, type PartitionImage, UNASSIGNED } from './image.ts'
+import { logDirRecords } from './log-dirs.ts'
 import type { MachineContext } from './machine.ts'
 import { isOffline, withOffline } from './offline-directories.ts'
 import { Rejected, succeeded } from './outcome.ts'
@@ -46,7 +47,12 @@ export function* registerBroker(
   const used = new Set<Uuid>()
   const changes = yield* partitionChanges(context, { ...request, outdated }, old, used)
   const stamps = stampsAfter(request, old, used)
-  const records = [registration(request, { stamps, outdated }), ...changes, ...skippedProducerIds(context, request)]
+  const records = [
+    registration(request, { stamps, outdated }),
+    ...logDirRecords(context.state, request.brokerId, request.disks?.logDirs ?? []),
+    ...changes,
+    ...skippedProducerIds(context, request),
+  ]
   return { records, response: { ...succeeded, brokerEpoch: null } }
 }
 
@@ -316,6 +322,7 @@ export function* unregisterBroker(
   const decider = new PartitionDecider(state, config.properties, { brokers: [gone] })
   const records: MetadataRecord[] = [
     ...(yield* divider.each(state.partitionsOf(brokerId), (partition) => decider.change(partition, { untrusted }))),
+    ...logDirRecords(state, brokerId, []),
     { name: 'unregisterBroker', value: { brokerId, brokerEpoch: broker.epoch } },
   ]
   return { records, response: succeeded }

@@ -3,6 +3,7 @@ import {
   BROKER_KEYS,
   brokerConfigConflicts,
   brokerConfigProblem,
+  CORDONED_LOG_DIRS,
   DROPPED_TOPIC_KEYS,
   GROUP_KEYS,
   groupConfigProblem,
@@ -25,6 +26,7 @@ import { type Altered, recordsFor } from './config-records.ts'
 import { newDeadLetterTopicProblem } from './dead-letter-topics.ts'
 import type { ConfigResource } from './image.ts'
 import { withCompaction } from './internal-topics.ts'
+import { cordonProblem } from './log-dirs.ts'
 import type { MachineContext } from './machine.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { Parts } from './parts.ts'
@@ -284,7 +286,9 @@ function checkValue(context: MachineContext, resource: ConfigResource, name: str
       ErrorCode.INVALID_CONFIG,
       `the value of ${name} is too long: the limit is ${MAX_VALUE_BYTES} bytes`,
     )
-  const problem = valueProblem(context, resource.kind, name, value)
+  const problem =
+    valueProblem(context, resource.kind, name, value) ??
+    (name === CORDONED_LOG_DIRS ? cordonProblem(context.state, resource, value) : null)
   if (problem !== null) throw new Rejected(ErrorCode.INVALID_CONFIG, problem)
 }
 

@@ -20,7 +20,7 @@ import type { ClusterImage } from './image.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import { replaceLeaders } from './outdated-leaders.ts'
-import { alterPartitions, quarantine } from './replicas.ts'
+import { alterPartitions, quarantine, reportDisks } from './replicas.ts'
 import type { ResponseOf, RequestOf, Decision, RequestKind } from './requests.ts'
 import { loginSecret, newLoginSecret } from './login-secret.ts'
 import { configRecord } from './snapshot.ts'
@@ -103,6 +103,7 @@ const HANDLERS: Handlers = {
   alterConfigs,
   registerBroker,
   heartbeat,
+  reportDisks,
   stampDirectories,
   fenceBroker,
   fenceBrokers,

@@ -60,7 +60,7 @@ function plainIsr(partition: PartitionImage, requested: RequestedChange, rules: 
     const directory = directories[at] as Uuid
     if (rules.eligible(broker, directory)) {
       if (!rules.hasRoom(broker, directory)) return null
-    } else if (rules.currentDirectory(broker, directory, partition.partition) !== directory) return null
+    } else if (rules.currentDirectory(broker, directory) !== directory) return null
     else if (isr.includes(broker)) isr = isr.filter((member) => member !== broker)
   }
   return isr.length > 0 ? isr : null
@@ -310,7 +310,7 @@ function withoutCleanLeader(
     elr: [],
     lastKnownElr: [],
     directories: directories.map((one, at) =>
-      partition.replicas[at] === newLeader ? rules.currentDirectory(newLeader, one, partition.partition) : one,
+      partition.replicas[at] === newLeader ? rules.currentDirectory(newLeader, one) : one,
     ),
     leader: newLeader,
     fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
@@ -359,7 +359,7 @@ function emptyReplica(
   return oldestFirst(partition).find((broker) => {
     if (tried.has(broker)) return false
     const directory = directories[partition.replicas.indexOf(broker)] as Uuid
-    return rules.eligible(broker, rules.currentDirectory(broker, directory, partition.partition))
+    return rules.eligible(broker, rules.currentDirectory(broker, directory))
   })
 }
 
@@ -371,7 +371,7 @@ function currentDirectories(partition: PartitionImage, outcome: NextState, rules
   return outcome.directories.map((directory, at) => {
     const broker = partition.replicas[at] as number
     const waits = outcome.isr.includes(broker) || outcome.elr.includes(broker)
-    return waits ? directory : rules.currentDirectory(broker, directory, partition.partition)
+    return waits ? directory : rules.currentDirectory(broker, directory)
   })
 }
 

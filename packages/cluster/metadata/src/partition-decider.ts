@@ -1,8 +1,9 @@
 import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
+import { DirectoryPlacement } from './directory-placement.ts'
 import { changeOf } from './partition-change.ts'
 import type { Rules, RequestedChange } from './requested-change.ts'
-import { type BrokerImage, type ConfigResource, type PartitionImage, UNASSIGNED } from './image.ts'
+import { type BrokerImage, type ConfigResource, type PartitionImage } from './image.ts'
 import { isOffline } from './offline-directories.ts'
 import type { MetadataRecord } from './records.ts'
 import { minIsrOf, uncleanElectionOf } from './settings.ts'
@@ -19,6 +20,7 @@ export interface PendingChange {
 export class PartitionDecider {
   private readonly state: ImageState
   private readonly properties: Properties
+  private readonly directories: DirectoryPlacement
   private readonly pending: PendingChange
   private readonly pendingBrokers: ReadonlyMap<number, BrokerImage>
   /** Topics without settings of their own share one entry. */
@@ -28,11 +30,17 @@ export class PartitionDecider {
     this.state = state
     this.properties = properties
     this.pending = pending
+    this.directories = new DirectoryPlacement(state)
     this.pendingBrokers = new Map(pending.brokers?.map((broker) => [broker.id, broker]))
   }
 
   change(partition: PartitionImage, requested: RequestedChange): MetadataRecord | null {
-    return changeOf(partition, requested, this.rulesOf(partition.topic))
+    const record = changeOf(partition, requested, this.rulesOf(partition.topic))
+    if (record?.name !== 'partitionChange' || record.value.directories === null) return record
+    const replicas = record.value.replicas ?? partition.replicas
+    for (const [at, directory] of record.value.directories.entries())
+      if (!partition.directories.includes(directory)) this.directories.count(replicas[at] as number, directory)
+    return record
   }
 
   broker(id: number): BrokerImage | undefined {
@@ -60,12 +68,12 @@ export class PartitionDecider {
     return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)
   }
 
-  private currentDirectory(id: number, directory: Uuid, partition: number): Uuid {
+  private currentDirectory(id: number, directory: Uuid): Uuid {
     const broker = this.broker(id)
     if (broker === undefined || broker.directories.length === 0 || broker.directories.includes(directory))
       return directory
     if (isOffline(broker, directory)) return directory
-    return directoryFor(broker, partition)
+    return this.directories.peek(broker)
   }
 
   private rulesOf(topic: string): Rules {
@@ -78,7 +86,7 @@ export class PartitionDecider {
       outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
       hasDirectory: (id, directory) => this.hasDirectory(id, directory),
       hasRoom: (id, directory) => this.hasRoom(id, directory),
-      currentDirectory: (id, directory, partition) => this.currentDirectory(id, directory, partition),
+      currentDirectory: (id, directory) => this.currentDirectory(id, directory),
       minIsr: minIsrOf(own, clusterWide),
       uncleanElection: uncleanElectionOf(own, clusterWide, this.properties),
     }
@@ -89,13 +97,6 @@ export class PartitionDecider {
   private settings(kind: 'topic' | 'broker', name: string): Properties {
     return this.pending.settings?.(kind, name) ?? this.state.configs({ kind, name })
   }
-}
-
-/** Distributes a broker's replicas of one topic over its log directories. Full directories are used only if all are full. */
-export function directoryFor({ directories, fullDirectories }: BrokerImage, partition: number): Uuid {
-  const roomy = directories.filter((one) => !fullDirectories.includes(one))
-  const usable = roomy.length > 0 ? roomy : directories
-  return usable[partition % usable.length] ?? UNASSIGNED
 }
 
 /** Whether a directory of this broker has room for new replicas. */

@@ -1,4 +1,5 @@
-import type { PartitionCondition, PartitionImage } from './image.ts'
+import type { Uuid } from '@millrace/base'
+import { type PartitionCondition, type PartitionImage, UNASSIGNED } from './image.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 /** A broker has a replica; it is the preferred leader; it is the preferred leader, but another broker leads. */
@@ -13,6 +14,7 @@ const CONDITIONS: readonly (readonly [PartitionCondition, (partition: PartitionI
   ['withElr', ({ elr }) => elr.length > 0],
 ]
 
+const NO_DIRECTORIES: readonly Uuid[] = []
 const NO_BROKERS: readonly number[] = []
 
 /** The keys of the partitions by broker and by condition, so that no decision has to visit all partitions. */
@@ -22,6 +24,7 @@ export class ReplicaIndex {
     preferred: new KeySets(),
     displaced: new KeySets(),
   }
+  private readonly byDirectory = new KeySets<Uuid>()
   private readonly byCondition = new KeySets<PartitionCondition>()
 
   /** `old` is null for a new partition, and `next` for a deleted one. */
@@ -34,6 +37,7 @@ export class ReplicaIndex {
       for (const broker of after) if (!before.includes(broker)) replica.move(key, undefined, broker)
       preferred.move(key, before[0], after[0])
     }
+    this.moveDirectories(key, old?.directories ?? NO_DIRECTORIES, next?.directories ?? NO_DIRECTORIES)
     displaced.move(key, displacedBroker(old), displacedBroker(next))
     for (const [condition, holds] of CONDITIONS)
       this.byCondition.move(
@@ -43,10 +47,17 @@ export class ReplicaIndex {
       )
   }
 
+  private moveDirectories(key: number, before: readonly Uuid[], after: readonly Uuid[]): void {
+    if (before === after) return
+    for (const id of before) if (!after.includes(id)) this.byDirectory.move(key, id, undefined)
+    for (const id of after) if (id !== UNASSIGNED && !before.includes(id)) this.byDirectory.move(key, undefined, id)
+  }
+
   /** Deletes a range of keys, at a cost that depends on the number of brokers and hardly on the range. */
   deleteRange(from: number, to: number): void {
     for (const role of ROLES) this.byRole[role].deleteRange(from, to)
     this.byCondition.deleteRange(from, to)
+    this.byDirectory.deleteRange(from, to)
   }
 
   ofBroker(role: BrokerRole, broker: number): SortedKeys | undefined {
@@ -55,6 +66,10 @@ export class ReplicaIndex {
 
   ofCondition(condition: PartitionCondition): SortedKeys | undefined {
     return this.byCondition.get(condition)
+  }
+
+  replicasIn(directory: Uuid): number {
+    return this.byDirectory.get(directory)?.size ?? 0
   }
 
   replicasOn(broker: number): number {
@@ -70,6 +85,7 @@ export class ReplicaIndex {
     const copy = new ReplicaIndex()
     for (const role of ROLES) copy.byRole[role].copyFrom(this.byRole[role])
     copy.byCondition.copyFrom(this.byCondition)
+    copy.byDirectory.copyFrom(this.byDirectory)
     return copy
   }
 }

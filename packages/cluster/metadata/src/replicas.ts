@@ -1,6 +1,7 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type PartitionImage, partitionKey } from './image.ts'
+import { logDirRecords } from './log-dirs.ts'
 import type { MachineContext } from './machine.ts'
 import { isFirstMention, succeeded } from './outcome.ts'
 import type { RecordValue } from './records.ts'
@@ -138,6 +139,34 @@ export function* quarantine(
     })
   })
   return { records, response: succeeded }
+}
+
+/**
+ * Records the state of a broker's log directories, and commits its moves between them. Each valid assignment begins a leader epoch, also if its
+ * directory is offline and therefore refused: the broker waits for that, and the request cannot apply a second time.
+ */
+export function* reportDisks(
+  { state, config, divider }: MachineContext,
+  { brokerId, brokerEpoch, logDirs, assignments }: RequestOf<'reportDisks'>,
+): Parts<ResponseOf<'reportDisks'>> {
+  const error = epochError(state.brokers.get(brokerId), brokerEpoch)
+  if (error !== ErrorCode.NONE) return { records: [], response: { error, message: null } }
+  const online = state.brokers.get(brokerId)?.directories ?? []
+  const decider = new PartitionDecider(state, config.properties)
+  const decided = new Set<string>()
+  const changes = yield* divider.each(assignments, ({ topicId, partition, leaderEpoch, directoryId }) => {
+    const found = state.partition(topicId, partition)
+    if (!found?.replicas.includes(brokerId) || found.leaderEpoch !== leaderEpoch) return null
+    // Without a leader the next election begins the epoch.
+    if (found.leader === -1 || !isFirstMention(decided, found)) return null
+    const directories = online.includes(directoryId)
+      ? found.directories.with(found.replicas.indexOf(brokerId), directoryId)
+      : found.directories
+    const change = decider.change({ ...found, directories }, { revokesAcks: true })
+      ?.value as RecordValue<'partitionChange'>
+    return { name: 'partitionChange', value: { ...change, directories: change.directories ?? directories } }
+  })
+  return { records: [...changes, ...logDirRecords(state, brokerId, logDirs)], response: succeeded }
 }
 
 /** Whether the current leader epoch began with an unclean election. */

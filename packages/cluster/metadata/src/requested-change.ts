@@ -45,7 +45,7 @@ export interface Rules {
   /** The disk of this directory has free space. */
   hasRoom(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
-  currentDirectory(broker: number, directory: Uuid, partition: number): Uuid
+  currentDirectory(broker: number, directory: Uuid): Uuid
   readonly minIsr: number
   readonly uncleanElection: boolean
 }

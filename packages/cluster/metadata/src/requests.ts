@@ -2,6 +2,7 @@ import type { ErrorCode, Uuid } from '@millrace/base'
 import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BalancerStep } from './balancer/progress.ts'
 import type { DirectoryStamp, EndpointImage, PartitionImage } from './image.ts'
+import type { DirectoryAssignment, LogDirReport } from './log-dirs.ts'
 import type { MetadataRecord } from './records.ts'
 import type { RestoreStep } from './restore-state.ts'
 import type { TierCommit } from './tier-head.ts'
@@ -75,6 +76,8 @@ export interface RegisterBroker {
   readonly damaged: readonly ReplicaName[]
   /** The stamps of the online directories. A directory without one is not checked. */
   readonly stamps: readonly DirectoryStamp[]
+  /** Older brokers do not send it. */
+  readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
   /** As far as the broker knows, all lower producer ids were allocated. */
   readonly nextProducerId?: number | null
   /** The registered incarnation is known to be alive, so this registration is rejected. */
@@ -231,6 +234,16 @@ export interface Requests {
       /** How many partitions other brokers now lead because a log directory of this broker became full. */
       readonly handedOver: number
     }
+  }
+  /** The state of a broker's log directories, and the replicas that it has moved between them. */
+  reportDisks: {
+    request: {
+      readonly brokerId: number
+      readonly brokerEpoch: number
+      readonly logDirs: readonly LogDirReport[]
+      readonly assignments: readonly DirectoryAssignment[]
+    }
+    response: Outcome
   }
   /** A broker has written new stamps into its log directories. */
   stampDirectories: {

@@ -25,13 +25,4 @@ export function uncleanElectionOf(topic: Properties, clusterWide: Properties, pr
   const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, layered(clusterWide, properties))
   return parseBoolean(value)
 }
-
-/** Whether an operator has cordoned a broker, closing it to new partitions (KIP-1066). Only `*`, all its log directories, has this effect. */
-export function isCordoned(image: ClusterImage, brokerId: number): boolean {
-  return (
-    image
-      .configs({ kind: 'broker', name: String(brokerId) })
-      .get('cordoned.log.dirs')
-      ?.trim() === '*'
-  )
-}
+export { isCordoned } from './log-dirs.ts'

@@ -59,7 +59,7 @@ export class ImageState implements FollowedImage {
     return this.topicTable.partitionCount
   }
 
-  get replicas(): Pick<ReplicaIndex, 'replicasOn' | 'preferredOn'> {
+  get replicas(): Pick<ReplicaIndex, 'replicasOn' | 'replicasIn' | 'preferredOn'> {
     return this.topicTable.index
   }
 

@@ -10,7 +10,8 @@ import { targetOf } from './reassignment.ts'
 import type { MetadataRecord } from './records.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
-import { directoryFor, isActive, takesReplicas } from './partition-decider.ts'
+import { DirectoryPlacement } from './directory-placement.ts'
+import { isActive, takesReplicas } from './partition-decider.ts'
 import { restoreAttempt } from './restore-state.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
@@ -85,6 +86,7 @@ interface Budget {
   /** The partitions of the cluster before the request. */
   readonly existing: number
   readonly placement: Placement
+  readonly directories: DirectoryPlacement
 }
 
 function budgetOf(context: MachineContext): Budget {
@@ -93,6 +95,7 @@ function budgetOf(context: MachineContext): Budget {
     partitions: config.maxPartitionsPerRequest,
     existing: state.partitionCount,
     placement: new Placement(context),
+    directories: new DirectoryPlacement(state),
   }
 }
 
@@ -107,7 +110,11 @@ function planTopic(context: MachineContext, topic: NewTopic, budget: Budget): Pl
   const assignments = assignmentsOf(context, topic, budget)
   budget.partitions -= assignments.length
   const topicId = newTopicId(context)
-  const partitions = newPartitions(context, { id: topicId, name: topic.name, partitions: [] }, assignments)
+  const partitions = newPartitions(
+    { state: context.state, directories: budget.directories },
+    { id: topicId, name: topic.name, partitions: [] },
+    assignments,
+  )
   const resource = { kind: 'topic', name: topic.name } as const
   return {
     records: [
@@ -186,7 +193,10 @@ export function checkCount({ config, hasOlderNodes }: MachineContext, count: num
 
 /** The records of new partitions, numbered after those that the topic has. */
 export function newPartitions(
-  { state }: MachineContext,
+  {
+    state,
+    directories: placement = new DirectoryPlacement(state),
+  }: Pick<MachineContext, 'state'> & { readonly directories?: DirectoryPlacement },
   topic: TopicImage,
   assignments: readonly (readonly number[])[],
 ): readonly MetadataRecord[] {
@@ -198,7 +208,7 @@ export function newPartitions(
     // A replica of an inactive broker is known to be blank. If the other replicas turn out to be blank as well, the partition need not wait
     // for it.
     const directories = replicas.map((id) =>
-      active.includes(id) ? directoryFor(state.brokers.get(id) as BrokerImage, partition) : UNASSIGNED,
+      active.includes(id) ? placement.assign(state.brokers.get(id) as BrokerImage) : UNASSIGNED,
     )
     return partitionRecord({
       topicId: topic.id,
@@ -324,5 +334,5 @@ function morePartitions(
       ? budget.placement.place({ count: more, factor, existing })
       : checkedAssignments(context.state, assignments, factor)
   budget.partitions -= more
-  return newPartitions(context, topic, replicas)
+  return newPartitions({ state: context.state, directories: budget.directories }, topic, replicas)
 }

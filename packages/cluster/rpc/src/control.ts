@@ -55,6 +55,30 @@ export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 export const DirectoryStamp = proto('DirectoryStamp', { directoryId: field(1, string), stamp: field(2, uint64) })
 export type DirectoryStamp = TypeOf<typeof DirectoryStamp>
 
+/** A log directory, as far as the placement of replicas depends on it. */
+export const LogDirReport = proto('LogDirReport', {
+  directoryId: field(1, string),
+  path: field(2, string),
+  freeBytes: field(3, uint64),
+  isCordonedInFile: field(4, bool),
+})
+
+/** Asks the controller to record the log directory of a replica, and to begin a leader epoch after this one. Resent until one begins. */
+export const DirectoryAssignment = proto('DirectoryAssignment', {
+  topicId: field(1, string),
+  partition: field(2, uint32),
+  leaderEpoch: field(3, sint32),
+  directoryId: field(4, string),
+})
+export type DirectoryAssignment = TypeOf<typeof DirectoryAssignment>
+
+/** The log directories of a broker, and its moves between them. Older releases neither send nor read it. */
+export const BrokerDisks = proto('BrokerDisks', {
+  logDirs: repeated(1, LogDirReport),
+  assignments: repeated(2, DirectoryAssignment),
+})
+export type BrokerDisks = TypeOf<typeof BrokerDisks>
+
 /** The first message of a broker after the hello. */
 export const Register = proto('Register', {
   brokerId: field(1, sint32),
@@ -87,6 +111,7 @@ export const Register = proto('Register', {
   nextProducerId: optional(16, sint64),
   /** The bucket and prefix of `remote.log.storage.url`; empty without one. */
   tierLocation: field(17, string),
+  disks: optional(20, BrokerDisks),
 })
 export type Register = TypeOf<typeof Register>
 
@@ -138,6 +163,7 @@ export const Heartbeat = proto('Heartbeat', {
   fullDirectories: repeated(9, string),
   /** Null from older releases. */
   clock: optional(15, ClockReading),
+  disks: optional(12, BrokerDisks),
 })
 export type Heartbeat = TypeOf<typeof Heartbeat>
 
@@ -253,6 +279,8 @@ export const ControllerFrame = frame('ControllerFrame', {
       controllers: repeated(6, ControllerAddress),
       /** Null from older releases. */
       clocks: optional(15, ClusterClocks),
+      /** Whichever controller is active answers a `DirectoryAssignment`. */
+      assignsDirectories: optional(12, bool),
     }),
   ],
   alterReply: [5, proto('AlterReply', { items: repeated(1, AlterPartitionAnswer) })],

@@ -14,8 +14,10 @@ import {
 } from './proto-message.ts'
 
 /** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 5
+export const PROTOCOL_VERSION = 6
 export const OLDEST_PROTOCOL_VERSION = 1
+/** From this version on controllers commit moves between log directories. */
+export const DIRECTORY_MOVES_SINCE = 6
 /** Since this version leaders throttle the moves of automatic balancing. */
 export const BALANCER_SINCE = 4
 /** Since this version nodes discover the controllers from each other, so that these can change while the cluster runs. */

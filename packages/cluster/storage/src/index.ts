@@ -26,3 +26,4 @@ export type {
   TimestampHit,
   TornLog,
 } from './types.ts'
+export type { LogCopy } from './log-copy-types.ts'

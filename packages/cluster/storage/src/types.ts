@@ -1,4 +1,5 @@
 import type { Disk, Done, IoError, Uuid } from '@millrace/base'
+import type { CopyOptions, LogCopy } from './log-copy-types.ts'
 import type { TimestampHit } from '@millrace/records'
 import type { CompactedLog } from './log/compacted-log.ts'
 import type { LargeState } from './log/large-state.ts'
@@ -296,6 +297,8 @@ export interface LogDirectory {
    * with.
    */
   delete(log: PartitionLog): void
+  /** Begins to copy a log of another directory into this one. */
+  copy(log: PartitionLog, options: CopyOptions): LogCopy<PartitionLog>
   /** Closes a log and moves its directory to `stray/`. */
   moveAside(log: PartitionLog, done: Done<void>): void
   /** Moves the directory of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */

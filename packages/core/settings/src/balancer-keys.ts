@@ -20,6 +20,12 @@ export const BALANCER_KEYS: Readonly<Record<string, Declared>> = {
     'How long automatic balancing waits after a broker has started or stopped, or after a manual reassignment, before it evens out the cluster. Also how long a move waits for a target broker that is down.',
     'dynamic',
   ],
+  'auto.balance.disk.min.gap.bytes': [
+    long({ min: 0 }),
+    '1073741824',
+    'Automatic balancing moves replicas between two log directories of a broker only if one has at least this much more data than the other, adjusted for the sizes of their disks.',
+    'dynamic',
+  ],
   'auto.balance.excluded.topics': [list, '', 'The topics whose partitions automatic balancing never moves.', 'dynamic'],
   'auto.balance.max.down.brokers': [
     int({ min: 0 }),

@@ -112,6 +112,12 @@ const OWN: Readonly<Record<string, Declared>> = {
     '',
     'The initial voters of the controller quorum, as a comma-separated list of id@host:port. In an existing cluster it serves for the first contact, and the metadata log defines the voters and their addresses.',
   ],
+  'cordoned.log.dirs': [
+    list,
+    '',
+    'The log directories of a broker that get no new replicas: a list of paths from log.dirs, or * for all. A broker whose directories are all cordoned gets no new partitions.',
+    'dynamic',
+  ],
   'default.replication.factor': [
     int({ min: 1 }),
     '1',
@@ -253,6 +259,12 @@ const OWN: Readonly<Record<string, Declared>> = {
     long(),
     '-1',
     'The maximum memory for queued client requests, per listener. -1 means 256 MiB or twice socket.request.max.bytes, whichever is larger; this can be lower under a memory limit.',
+  ],
+  'replica.alter.log.dirs.io.max.bytes.per.second': [
+    long({ min: 0 }),
+    '9223372036854775807',
+    'The maximum rate at which a broker copies replicas between its log directories. It must exceed the write rate of the partitions that are being moved.',
+    'dynamic',
   ],
   'replica.lag.time.max.ms': [
     long({ min: 1 }),

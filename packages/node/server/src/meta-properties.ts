@@ -1,4 +1,5 @@
 import { isUuid, MillraceError, readSmallFile, replaceSmallFile, type Disk, type Uuid } from '@millrace/base'
+import { directoryPath } from '@millrace/settings'
 import { promised } from './promised.ts'
 import { parseProperties } from './properties.ts'
 
@@ -69,11 +70,6 @@ function knownIn(values: ReadonlyMap<string, string>): readonly KnownDirectory[]
       const directoryId = key.slice(PATH.length)
       return { path: directoryPath(path), directoryId, mountPoint: values.get(MOUNT + directoryId) ?? null }
     })
-}
-
-/** The one form of a directory's path by which this node knows it: `/data/` is `/data`. */
-export function directoryPath(text: string): string {
-  return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
 }
 
 /** The error for a directory in log.dirs that this node must not use. */

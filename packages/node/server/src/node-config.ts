@@ -11,10 +11,12 @@ import {
   parseList,
   unknownBrokerKey,
   withoutListener,
+  CORDONED_LOG_DIRS,
+  directoryPath,
+  unknownCordons,
 } from '@millrace/settings'
 import type { BrokerListenerConfig } from '@millrace/broker'
 import { readListeners } from './listener-config.ts'
-import { directoryPath } from './meta-properties.ts'
 import { isAllInterfaces, parseAddresses, parseHttpListener, parseVoters } from './listeners.ts'
 import { type ConfigProblem, parseProperties, type Property } from './properties.ts'
 import type { NodeSecurity } from './security/node-security.ts'
@@ -84,6 +86,8 @@ class Reader {
   private readonly problems: ConfigProblem[] = []
   private readonly withoutEffect: string[] = []
   private readonly warnings: string[] = []
+  /** `log.dirs` itself is set, so `log.dir` does not apply. */
+  private hasLogDirs = false
   private readonly set = new Map<string, Property>()
   /** `listener.name.NAME.KEY`, with the name in lower case. */
   private readonly ofListeners = new Map<string, Property>()
@@ -116,11 +120,8 @@ class Reader {
     // Kafka's default, which means that no id is set.
     if (entry.key === 'broker.id' && entry.value === '-1') return
     const key =
-      entry.key === 'broker.id'
-        ? 'node.id'
-        : entry.key === 'log.dir' && !this.set.has('log.dirs')
-          ? 'log.dirs'
-          : entry.key
+      entry.key === 'broker.id' ? 'node.id' : entry.key === 'log.dir' && !this.hasLogDirs ? 'log.dirs' : entry.key
+    this.hasLogDirs ||= entry.key === 'log.dirs'
     const declared = BROKER_KEYS.get(key)
     const problem = brokerConfigProblem(entry.key, entry.value)
     if (problem !== null) this.problem(entry, problem)
@@ -202,6 +203,8 @@ class Reader {
     const logDirs = [...new Set(this.list('log.dirs').map(directoryPath))]
     if (logDirs.length === 0)
       this.missing('log.dirs', 'log.dirs is missing: set the directory for the data, e.g. log.dirs=/var/lib/millrace')
+    for (const path of unknownCordons(this.text(CORDONED_LOG_DIRS) ?? '', logDirs))
+      this.warnings.push(`${CORDONED_LOG_DIRS} names ${path}, which is not in log.dirs: correct or remove it`)
     if (nodeId === null || peer === null) return null
     const metadataDir = directoryPath(this.set.get('metadata.log.dir')?.value ?? logDirs[0] ?? '')
     const properties = this.properties()

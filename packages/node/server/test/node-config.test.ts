@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { parseProperties, readNodeConfig } from '../src/index.ts'
+import { readSettings } from '../src/node-config.ts'
 
 const KAFKA_FILE = `
 process.roles=broker,controller
@@ -433,4 +434,17 @@ it('keeps the limits for the connections of one listener, and checks them', () =
   const { config, withoutEffect } = readNodeConfig(`${KAFKA_FILE}${key}=7`, 'host')
   expect([config?.properties.get(key), withoutEffect]).toEqual(['7', []])
   expect(problemsOf(`${KAFKA_FILE}${key}=many`).join()).toContain('must be an integer')
+})
+
+describe('log directories', () => {
+  const read = (lines: string) => readSettings(parseProperties(KAFKA_FILE.replace(/log.dirs=.*/, lines)), 'host')
+
+  it('come from the last log.dir, unless log.dirs is set', () => {
+    expect(read('log.dir=/a\nlog.dir=/b').config?.logDirs).toEqual(['/b'])
+    expect(read('log.dir=/a\nlog.dirs=/b\nlog.dir=/c').config?.logDirs).toEqual(['/b'])
+  })
+
+  it('cause a warning if an unknown one is cordoned', () => {
+    expect(read('log.dirs=/a\ncordoned.log.dirs=/a/,/b').warnings).toEqual([expect.stringContaining('names /b')])
+  })
 })

@@ -1,3 +1,4 @@
+export { BrokerDisks, type DiskMove, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMove } from './disks.ts'
 export { type AdminClient, type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
 export { cordon, cordonStates, uncordon } from './cordon.ts'

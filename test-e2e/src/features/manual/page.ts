@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 
 export type Page =
   | 'scale'
+  | 'disks'
   | 'failures'
   | 'topics-and-groups'
   | 'security'

@@ -5,6 +5,7 @@ import { connect } from 'node:tls'
 import { expect } from 'vitest'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
 import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+import { drainWithMillrace, replaceDisk } from '../disks/replacement.ts'
 import { DISKS, RESTARTS } from '../manual/disk-procedures.ts'
 import { idsOf, type Procedure, voters } from '../manual/procedure.ts'
 import { CERTIFICATES_AND_USERS } from '../manual/security-procedures.ts'
@@ -102,6 +103,13 @@ export const NODE_EVENTS: readonly ShopEvent[] = [
       await site.run('scale', 'millrace cluster balance --throttle')
       expect(await replicasOn(site, 1)).toBeGreaterThan(0)
     },
+  },
+  {
+    name: 'disk-retired',
+    exclusive: ['node', 'drain'],
+    isFinal: true,
+    run: ({ site }) =>
+      replaceDisk(site, { from: site.node(1).data, to: `${site.node(1).data}-new` }, drainWithMillrace),
   },
   {
     name: 'broker-replaced',

@@ -296,7 +296,7 @@ export class ControllerSession {
       this.handler.clocksReported(frame.clocks?.readings ?? [], sentUs)
     if (frame.mayShutDown) this.shutdownIndex = Math.min(this.shutdownIndex, frame.committedIndex)
     this.controllers.learn(frame.controllers)
-    this.handler.heartbeatAcknowledged()
+    this.handler.heartbeatAcknowledged(frame)
     this.followed()
   }
 

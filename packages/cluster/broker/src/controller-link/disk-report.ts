@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { OfflineDirectory } from '@millrace/metadata'
-import type { DamagedPartition, DirectoryStamp, Heartbeat, TypeOf } from '@millrace/rpc'
+import type { BrokerDisks, DamagedPartition, DirectoryStamp, Heartbeat, TypeOf } from '@millrace/rpc'
 
 /** What this broker reports to the controller about its disks. Read for every registration and heartbeat. */
 export interface DiskReport {
@@ -9,6 +9,7 @@ export interface DiskReport {
   readonly usedProducerIds?: { readonly next: number }
   offlineDirectories(): readonly OfflineDirectory[]
   fullDirectories(): readonly Uuid[]
+  details?(): BrokerDisks
   stamps(): readonly DirectoryStamp[]
 }
 

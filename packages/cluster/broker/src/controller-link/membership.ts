@@ -52,6 +52,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly quarantines: QuarantineReports
   readonly tiers: TierRequests
   brokerEpoch = -1
+  /** A controller is connected, and all controllers can commit moves between log directories. */
+  assignsDirectories = false
   private readonly world: World
   private readonly config: BrokerConfig
   private readonly session: ControllerSession
@@ -236,6 +238,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       nextProducerId: disks?.usedProducerIds?.next ?? null,
       version: PROTOCOL_VERSION,
       stamps: disks?.stamps() ?? [],
+      disks: disks?.details?.() ?? null,
       tierLocation: storageLocation(brokerConfigValue(config.properties, 'remote.log.storage.url')),
     }
   }
@@ -249,6 +252,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       clock: this.clock?.reading() ?? null,
       missingAtLeaders: this.missingRecords.list(),
       stamps: this.disks?.stamps() ?? [],
+      disks: this.disks?.details?.() ?? null,
       fullDirectories: this.disks?.fullDirectories() ?? [],
       ...offlineOf(this.disks),
     }
@@ -295,6 +299,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   lost(): void {
+    this.assignsDirectories = false
     this.failures.controllerChanged()
     this.alterRequests.lost()
     this.forwards.lost()
@@ -306,7 +311,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.failures.connectionBroke(controllerId)
   }
 
-  heartbeatAcknowledged(): void {
+  heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void {
+    this.assignsDirectories = reply.assignsDirectories === true
     this.isolationWatch.heard()
   }
 

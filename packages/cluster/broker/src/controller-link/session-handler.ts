@@ -28,7 +28,7 @@ export interface ControllerSessionHandler {
   epochConfirmed(): void
   /** `confirmedUs` has advanced. */
   metadataConfirmed(): void
-  heartbeatAcknowledged(): void
+  heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void
   clocksReported(clocks: readonly ClockReading[], sentUs: number): void
   /** The controller still leads, and the registration or a heartbeat waits for its turn. */
   keptAlive(): void

@@ -4,39 +4,46 @@ import type { LogDirectories } from './log-directories.ts'
 const NAME = 'broker-epoch'
 
 /**
- * Writes the broker epoch into a log directory, as part of a clean shutdown. The next registration reports it, and so proves that this
+ * Writes the broker epoch into every log directory, because any may be removed, as part of a clean shutdown. The next registration reports it, and so proves that this
  * broker lost no records in between. To be called before the directories are closed: the file is valid only with their clean-shutdown markers.
  */
 export function writeBrokerEpoch(
   { disk, log }: Pick<World, 'disk' | 'log'>,
-  directories: Pick<LogDirectories, 'usable'>,
+  { usable }: Pick<LogDirectories, 'usable'>,
   epoch: number,
   done: () => void,
 ): void {
-  const path = directories.usable[0]?.path
-  if (path === undefined || epoch === -1) return done()
+  let left = usable.length
+  if (left === 0 || epoch === -1) return done()
   const content = new TextEncoder().encode(`${epoch}\n`)
-  replaceSmallFile(
-    disk,
-    path,
-    NAME,
-    content,
-  )((error) => {
-    const event = `cannot write the broker epoch to ${path}: the next start treats this shutdown as a crash`
-    if (error !== null) log.error({ directory: path, error }, event)
-    done()
-  })
+  for (const { path } of usable)
+    replaceSmallFile(
+      disk,
+      path,
+      NAME,
+      content,
+    )((error) => {
+      const effect = usable.length === 1 ? 'treats this shutdown as a crash' : 'needs it from another log directory'
+      const event = `cannot write the broker epoch to ${path}: the next start ${effect}`
+      if (error !== null) log.error({ directory: path, error }, event)
+      if (--left === 0) done()
+    })
 }
 
-/** The epoch that the last incarnation wrote; -1 if there is none, or if a directory was not closed cleanly. */
+/** The epoch that the last incarnation wrote; -1 if there is none, or if a directory with logs was not closed cleanly. */
 export function readBrokerEpoch(
   disk: Disk,
   { usable }: Pick<LogDirectories, 'usable'>,
   done: (epoch: number) => void,
 ): void {
-  readSmallFile(disk, `${usable[0]?.path}/${NAME}`, (error, content) => {
-    const text = error === null && content !== null ? new TextDecoder().decode(content).trim() : ''
-    const isValid = /^\d{1,15}$/.test(text) && usable.every(({ clean }) => clean)
-    done(isValid ? Number(text) : -1)
-  })
+  const used = usable.filter(({ wasEmpty, clean }) => clean || !wasEmpty)
+  if (used.length === 0) return done(-1)
+  let left = used.length
+  let epoch = -1
+  for (const { path } of used)
+    readSmallFile(disk, `${path}/${NAME}`, (error, content) => {
+      const text = error === null && content !== null ? new TextDecoder().decode(content).trim() : ''
+      if (/^\d{1,15}$/.test(text)) epoch = Math.max(epoch, Number(text))
+      if (--left === 0) done(used.every(({ clean }) => clean) ? epoch : -1)
+    })
 }

@@ -1,11 +1,12 @@
 import { adviceOnDisk, type Done, type IoError, isShortage, LONG_MAX, type Uuid, type World } from '@millrace/base'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, CORDONED_LOG_DIRS, cordonsPath, parseWhole } from '@millrace/settings'
 import type { PartitionImage } from '@millrace/metadata'
 import {
   type BatchObserver,
   type CompactionSettings,
   type CreateLog,
   type DamagedLog,
+  DEFAULT_LOG_CONFIG,
   type LogConfig,
   type LogEvents,
   openLogDirectory,
@@ -14,6 +15,7 @@ import {
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig } from '../types.ts'
+import { DirectoryQueues } from './directory-queues.ts'
 import { type FoundLog, LogDirectory } from './log-directory.ts'
 import { UnclaimedLogs } from './unclaimed-logs.ts'
 
@@ -81,6 +83,8 @@ export class LogDirectories {
       ({ path, directoryId, failure = null }) =>
         new LogDirectory(openLogDirectory(world, { path, directoryId, ...common, ...tuned }), failure, world.timers),
     )
+    const cordons = brokerConfigValue(properties, CORDONED_LOG_DIRS)
+    for (const directory of this.list) directory.isCordonedInFile = cordonsPath(cordons, directory.path)
   }
 
   /** To be called once, before `open`: the listener is built after this. */
@@ -101,6 +105,7 @@ export class LogDirectories {
           this.logOffline(directory, error)
         } else {
           directory.clean = opened.clean
+          directory.wasEmpty = opened.logs.length === 0
           damaged.push(...opened.damaged)
           for (const log of opened.logs) this.unclaimed.add({ directory, log })
           for (const name of opened.unreadable ?? []) this.unreadable.set(name, directory.path)
@@ -229,6 +234,32 @@ export class LogDirectories {
     if (directory.failure === null) directory.logs.delete(log)
   }
 
+  /** Removes the log that a move has left over. It goes to stray/ if the one that counts is not intact. */
+  dropDuplicate(duplicate: FoundLog, kept: FoundLog): void {
+    if (kept.directory.failure === null && kept.log.quarantined === null) return this.delete(duplicate)
+    duplicate.directory.replicas--
+    this.moveAside(
+      duplicate,
+      () => true,
+      () => {},
+    )
+  }
+
+  /** Deletes the unclaimed logs for which `isLeftOver` is true. */
+  deleteIf(isLeftOver: (found: FoundLog) => boolean): void {
+    for (const { directory, log } of this.unclaimed.take(isLeftOver)) {
+      if (directory.failure !== null) continue
+      // Nobody reads it, and the move may need its space.
+      log.configure({ ...DEFAULT_LOG_CONFIG, fileDeleteDelayMs: 0 })
+      directory.logs.delete(log)
+    }
+  }
+
+  /** Runs a task when no other one uses the name of this log in the directory. */
+  withName(directory: LogDirectory, log: PartitionLog, task: (ended: () => void) => void): void {
+    this.queues.run(pathOf(directory, log), task)
+  }
+
   /** Uses a repaired log from now on. A new topic with the same name waits for it. */
   acceptRepair({ directory, log }: FoundLog, done: () => void): void {
     this.queues.run(pathOf(directory, log), (ended) =>
@@ -328,29 +359,6 @@ export class LogDirectories {
     const recovered = `after a crash: ${logs} ${logs === 1 ? 'log' : 'logs'} recovered`
     const how = clean ? 'after a clean shutdown' : logs === 0 ? 'for the first time' : recovered
     this.world.log.info({ directory: path, logs, clean }, `log directory opened ${how}`)
-  }
-}
-
-/**
- * Runs tasks on directories of the same name one after another. A topic that is recreated uses the same directory names, so
- * creating, moving and replacing them must not overlap.
- */
-export class DirectoryQueues {
-  private readonly waiting = new Map<string, (() => void)[]>()
-
-  /** Calls `task` once no other task works on the partition directory. The next one starts when `ended` is called. */
-  run(name: string, task: (ended: () => void) => void): void {
-    const start = (): void => task(() => this.next(name))
-    const queue = this.waiting.get(name)
-    if (queue !== undefined) return void queue.push(start)
-    this.waiting.set(name, [])
-    start()
-  }
-
-  private next(name: string): void {
-    const start = this.waiting.get(name)?.shift()
-    if (start === undefined) this.waiting.delete(name)
-    else start()
   }
 }
 

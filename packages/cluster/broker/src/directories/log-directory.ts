@@ -1,4 +1,5 @@
 import { type Done, ErrorCode, IoError, type Timers, type Uuid } from '@millrace/base'
+import type { LogDirReport } from '@millrace/metadata'
 import type { LogDirectory as LogStorage, PartitionLog } from '@millrace/storage'
 import type { DirectoryStatus } from '../metrics.ts'
 
@@ -16,6 +17,8 @@ export class LogDirectory {
   readonly logs: LogStorage
   readonly path: string
   readonly directoryId: Uuid
+  /** `cordoned.log.dirs` of server.properties names it. */
+  isCordonedInFile = false
   /** Why the directory is offline. Stays so until the next start of the broker. */
   failure: IoError | null
   /** Why the disk accepts no records, as far as the replicas of this directory know. */
@@ -24,6 +27,8 @@ export class LogDirectory {
   replicas = 0
   /** The last shutdown was clean: no log needs recovery. */
   clean = false
+  /** It had no logs at startup, like a disk that was just added. */
+  wasEmpty = false
   private readonly timers: Timers
   /** Each aborts a pending disk call. */
   private readonly waiting = new Set<() => void>()
@@ -38,6 +43,11 @@ export class LogDirectory {
 
   get obstacle(): Obstacle | null {
     return this.logs.stalled ? 'stalled' : this.logs.full ? 'full' : null
+  }
+
+  /** How much can be added before the directory is full; negative if it is. */
+  get spareBytes(): number {
+    return this.logs.full ? -1 : this.logs.usableBytes - this.logs.neededBytes
   }
 
   get stalled(): boolean {
@@ -69,6 +79,17 @@ export class LogDirectory {
   /** The disk does not keep up, so produced batches have to wait. */
   get overloaded(): boolean {
     return this.logs.overloaded
+  }
+
+  /** Whether the size and the free space of the disk are known. */
+  get isMeasured(): boolean {
+    return this.logs.totalBytes > 0 && this.logs.totalBytes < Number.MAX_SAFE_INTEGER
+  }
+
+  /** For the controller. */
+  get report(): LogDirReport {
+    const { directoryId, path, isCordonedInFile, logs } = this
+    return { directoryId, path, isCordonedInFile, freeBytes: this.isMeasured ? Math.floor(logs.usableBytes) : 0 }
   }
 
   get status(): DirectoryStatus {

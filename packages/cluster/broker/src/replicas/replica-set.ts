@@ -4,6 +4,7 @@ import type { CollectedChanges } from '../controller-link/image-changes.ts'
 import type { DirectoryStamps } from '../directories/directory-stamps.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
+import type { MoveList } from '../disk-moves/move-list.ts'
 import type { BrokerConfig } from '../types.ts'
 import { affectedReplicas } from './affected-replicas.ts'
 import { assignedDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
@@ -18,6 +19,7 @@ export interface ReplicaSetParts {
   readonly slots: ReplicaSlots
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
+  readonly moveList: MoveList
   readonly services: ReplicaServices
 }
 
@@ -35,6 +37,7 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly slots: ReplicaSlots
   private readonly directories: LogDirectories
   private readonly stamps: DirectoryStamps
+  private readonly moveList: MoveList
   private readonly services: ReplicaServices
   private readonly factory: ReplicaFactory
   private readonly reports: ReplicaReports
@@ -46,11 +49,12 @@ export class ReplicaSet implements ReplicaOwner {
   private started = false
   private ended = false
 
-  constructor({ config, slots, directories, stamps, services }: ReplicaSetParts) {
+  constructor({ config, slots, directories, stamps, moveList, services }: ReplicaSetParts) {
     this.nodeId = config.nodeId
     this.slots = slots
     this.directories = directories
     this.stamps = stamps
+    this.moveList = moveList
     this.services = services
     this.factory = new ReplicaFactory(config, services)
     this.alignment = new TierAlignment(services)
@@ -109,6 +113,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.directories.moveAsideIf(({ log }) => !isOwn(log.topicId, log.partition))
     for (const partition of image.partitionsOf(this.nodeId)) yield this.follow(partition)
     // What remains are duplicate logs of partitions whose log in another directory is used.
+    this.directories.deleteIf((duplicate) => this.isLeftByMove(duplicate))
     this.directories.moveAsideIf(() => true)
     this.started = true
   }
@@ -122,11 +127,12 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot === undefined) return this.add(image)
     // The controller has assigned another directory in place of an offline one: the replica starts with an empty log there.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
-    if (slot.phase === 'offline' && isMoved) return this.add(image)
+    if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
     // From now on fewer replicas have what is acknowledged, so an older copy of this directory must be recognised.
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
     if (isrShrank && image.isr.includes(this.nodeId)) this.stamps.raise()
     slot.image = image
+    if (slot.move?.isSwitching === true) return slot.move.partitionChanged()
     if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.reports.done(image)
     else if (slot.phase === 'offline' && slot.found !== null) this.reports.misplaced(image, slot.found.directory)
     if (this.alignment.isDue(slot)) this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -151,12 +157,13 @@ export class ReplicaSet implements ReplicaOwner {
 
   private add(image: PartitionImage): void {
     const slot: ReplicaSlot = {
-      addedUs: this.services.world.clock.monotonicUs(),
+      pendingSinceUs: this.services.world.clock.monotonicUs(),
       image,
       phase: 'creating',
       found: null,
       replica: null,
       quarantine: null,
+      move: null,
       removed: false,
     }
     this.slots.add(slot)
@@ -268,7 +275,7 @@ export class ReplicaSet implements ReplicaOwner {
 
   private resume(slot: ReplicaSlot): void {
     const isDue = !this.ended && !slot.removed && slot.replica === null && slot.phase === 'serving'
-    if (isDue && slot.found !== null) this.serve(slot, slot.found)
+    if (isDue && slot.found !== null && slot.move?.isSwitching !== true) this.serve(slot, slot.found)
   }
 
   private serve(slot: ReplicaSlot, found: FoundLog): void {
@@ -284,6 +291,31 @@ export class ReplicaSet implements ReplicaOwner {
     if (found.directory.knownObstacle !== null) replica.setUnfit(true)
     this.factory.update(replica, image)
     this.reports.ifEmpty(slot)
+  }
+
+  // Moves between log directories.
+
+  suspend(slot: ReplicaSlot): void {
+    slot.pendingSinceUs = this.services.world.clock.monotonicUs()
+    this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }
+
+  /** Puts a suspended replica back into service, with the log that the metadata has chosen. */
+  continueWith(slot: ReplicaSlot, found: FoundLog): void {
+    slot.found = found
+    // An older copy of the directory lacks this log, and must be recognised.
+    this.stamps.raise()
+    const reason = found.log.quarantined
+    if (found.directory.failure !== null) slot.phase = 'offline'
+    else if (reason !== null) this.enterQuarantine(slot, { reason, blank: false })
+    else this.serve(slot, found)
+  }
+
+  /** Whether the last process stopped in a move of this log, and the assigned directory has the log intact. */
+  private isLeftByMove({ log }: FoundLog): boolean {
+    const slot = this.slots.get(log.topicId, log.partition)
+    if (slot === undefined || this.moveList.get(log) === undefined) return false
+    return slot.replica?.directory.directoryId === assignedDirectory(slot.image, this.nodeId)
   }
 
   // Failures.
@@ -387,6 +419,8 @@ export class ReplicaSet implements ReplicaOwner {
     const { topicId, topic, partition, leaderEpoch } = slot.image
     if (this.slots.remove(slot)) this.factory.forgetTopic(topicId)
     slot.removed = true
+    this.moveList.delete(slot.image)
+    slot.move?.removed()
     this.reports.done(slot.image)
     const exists = this.services.membership.image.topics.has(topicId)
     this.slots.endReplica(slot, exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

@@ -25,15 +25,25 @@ export interface Quarantine {
   readonly leaderEpoch: number
 }
 
+/** The running move of a replica to another log directory. */
+export interface SlotMove {
+  /** The replica is suspended, and only the move may put it back into service. */
+  readonly isSwitching: boolean
+  partitionChanged(): void
+  removed(): void
+}
+
 /** A partition that the metadata assigns to this broker, and the state of its replica. */
 export interface ReplicaSlot {
-  readonly addedUs: number
+  /** When it was added, or suspended for a move. Requests wait a while for its replica. */
+  pendingSinceUs: number
   image: PartitionImage
   phase: SlotPhase
   found: FoundLog | null
   replica: BrokerReplica | null
   /** Null also for a quarantined replica that has no log and was in neither ISR nor ELR. */
   quarantine: Quarantine | null
+  move: SlotMove | null
   removed: boolean
 }
 

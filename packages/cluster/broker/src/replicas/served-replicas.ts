@@ -1,8 +1,10 @@
 import { type Clock, ErrorCode, type Uuid } from '@millrace/base'
-import type { TopicImage } from '@millrace/metadata'
+import { isLogDirCordoned, type TopicImage } from '@millrace/metadata'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
-import type { BrokerConfig, Replica, Replicas } from '../types.ts'
+import type { LogDirectory } from '../directories/log-directory.ts'
+import type { BrokerConfig, Replica, Replicas, StoredReplica } from '../types.ts'
+import { assignedDirectory } from './partition-state.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 
@@ -50,9 +52,9 @@ export class ServedReplicas implements Replicas {
     return this.membership.serving() && this.membership.image.partition(topicId, partition)?.leader === this.brokerId
   }
 
-  private isStarting({ replica, phase, addedUs }: ReplicaSlot): boolean {
+  private isStarting({ replica, phase, pendingSinceUs }: ReplicaSlot): boolean {
     if (replica !== null || (phase !== 'creating' && phase !== 'serving')) return false
-    return this.clock.monotonicUs() - addedUs < CREATION_WAIT_US
+    return this.clock.monotonicUs() - pendingSinceUs < CREATION_WAIT_US
   }
 
   all(): Iterable<BrokerReplica> {
@@ -65,8 +67,20 @@ export class ServedReplicas implements Replicas {
       usableBytes: directory.logs.usableBytes,
       totalBytes: directory.logs.totalBytes,
       error: directory.error,
+      isCordoned: isLogDirCordoned(this.membership.image, this.brokerId, directory),
       replicas: [...this.all()].filter((replica) => replica.directory === directory),
+      inactive: this.inactiveIn(directory),
     }))
+  }
+
+  private inactiveIn(directory: LogDirectory): readonly StoredReplica[] {
+    const inactive: StoredReplica[] = []
+    for (const { replica, found, image } of this.slots.slots()) {
+      const directoryId = found?.directory.directoryId ?? assignedDirectory(image, this.brokerId)
+      if (replica === null && directoryId === directory.directoryId)
+        inactive.push({ topic: image.topic, partition: image.partition, sizeBytes: found?.log.sizeBytes ?? 0, lag: 0 })
+    }
+    return inactive
   }
 
   private findIn(topic: TopicImage | null, partition: number, unknown: ErrorCode): Replica | ErrorCode {

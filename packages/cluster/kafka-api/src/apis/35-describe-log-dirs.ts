@@ -1,7 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { isCordoned } from '@millrace/metadata'
 import type { DescribeLogDirsRequest, DescribeLogDirsResponse } from '@millrace/protocol'
-import type { BrokerContext, Replica, Replicas } from '@millrace/broker'
+import type { BrokerContext, Replicas, StoredReplica } from '@millrace/broker'
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -10,14 +9,15 @@ import type { Services } from '../services.ts'
 type Directory = ReturnType<Replicas['directories']>[number]
 type DirectoryResponse = DescribeLogDirsResponse['results'][number]
 type Topics = DirectoryResponse['topics']
-type Filter = (replica: Replica) => boolean
+type Partition = Topics[number]['partitions'][number]
+type Filter = (replica: StoredReplica) => boolean
 
 /** What Kafka returns when the size of a disk cannot be read. */
 const UNKNOWN_BYTES = -1
 
 /**
  * Describes the log directories of this broker and their replicas. All topics are requested by null. A failed directory
- * has its error and no topics.
+ * has its error and no topics. A replica that is moving is also listed in its target, as a future replica.
  */
 export function describeLogDirs(
   exchange: Exchange<DescribeLogDirsResponse>,
@@ -25,18 +25,16 @@ export function describeLogDirs(
   { broker }: Services,
 ): void {
   const filter = filterOf(request)
-  const cordoned = isCordoned(broker.image, broker.config.nodeId)
-  const results = broker.replicas
-    .directories()
-    .map((directory) => ({ ...describe(directory, filter, broker), isCordoned: cordoned }))
+  const results = broker.replicas.directories().map((directory) => describe(directory, filter, broker))
   exchange.respond({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, results })
 }
 
-function describe(directory: Directory, filter: Filter, broker: BrokerContext): Omit<DirectoryResponse, 'isCordoned'> {
+function describe(directory: Directory, filter: Filter, broker: BrokerContext): DirectoryResponse {
   const isOnline = directory.error === ErrorCode.NONE
   return {
     errorCode: directory.error,
     logDir: directory.path,
+    isCordoned: directory.isCordoned,
     topics: isOnline ? topicsOf(directory, filter, broker) : [],
     totalBytes: isOnline ? directory.totalBytes : UNKNOWN_BYTES,
     usableBytes: isOnline ? directory.usableBytes : UNKNOWN_BYTES,
@@ -54,20 +52,23 @@ function filterOf({ topics }: DescribeLogDirsRequest): Filter {
   return ({ topic, partition }) => requested.get(topic)?.has(partition) ?? false
 }
 
-function topicsOf({ replicas }: Directory, filter: Filter, broker: BrokerContext): Topics {
-  const topics = new Map<string, Topics[number]['partitions'][number][]>()
-  for (const replica of replicas) {
-    if (!filter(replica)) continue
+function topicsOf({ path, replicas, inactive }: Directory, filter: Filter, broker: BrokerContext): Topics {
+  const topics = new Map<string, Partition[]>()
+  const add = (replica: StoredReplica, rest: Pick<Partition, 'isFutureKey' | 'remote'>): void => {
     const partitions = topics.get(replica.topic) ?? []
     partitions.push({
       partitionIndex: replica.partition,
       partitionSize: replica.sizeBytes,
       offsetLag: replica.lag,
-      isFutureKey: false,
-      remote: broker.remoteSizes(replica),
+      ...rest,
     })
     topics.set(replica.topic, partitions)
   }
+  for (const replica of replicas.filter(filter))
+    add(replica, { isFutureKey: false, remote: broker.remoteSizes(replica) })
+  for (const replica of inactive.filter(filter)) add(replica, { isFutureKey: false, remote: null })
+  for (const future of broker.logDirMoves.futureReplicas())
+    if (future.path === path && filter(future)) add(future, { isFutureKey: true, remote: null })
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }
 

@@ -30,13 +30,14 @@ describe('DescribeLogDirs', () => {
     expect(some.results[0]?.topics[0]?.partitions.map(({ partitionIndex }) => partitionIndex)).toEqual([1])
     expect(client.ask(DescribeLogDirsApi, 2, { topics: [] }).results[0]?.topics).toEqual([])
   })
-  test('tells whether the broker is closed to new partitions', () => {
+  test('tells which directories are cordoned', () => {
     const { broker, connect } = harness()
     const client = connect()
     const cordoned = () =>
       client.ask(DescribeLogDirsApi, 5, { topics: null }).results.map(({ isCordoned }) => isCordoned)
     expect(cordoned()).toEqual([false, false])
-    broker.image.set({ kind: 'broker', name: '1' }, 'cordoned.log.dirs', '*')
-    expect(cordoned()).toEqual([true, true])
+    const directories = broker.replicas.directories().map((one, at) => ({ ...one, isCordoned: at === 0 }))
+    broker.replicas.directories = () => directories
+    expect(cordoned()).toEqual([true, false])
   })
 })

@@ -18,6 +18,7 @@ export class Compactor {
   private failed = new Set<SegmentedLog>()
   /** Logs roll once for each call of `run`, and not after each pass: records with old timestamps are overdue at once. */
   private mayRoll = false
+  private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
   private ended = false
   private onStopped: (() => void) | null = null
 
@@ -33,6 +34,13 @@ export class Compactor {
     if (this.turns !== null || this.ended) return
     this.failed = new Set()
     this.begin(settings)
+  }
+
+  /** Begins no pass of this log until the returned function is called. */
+  pause(log: SegmentedLog): () => void {
+    const pause = { log }
+    this.pauses.add(pause)
+    return () => void this.pauses.delete(pause)
   }
 
   /** Stops. Calls `done` asynchronously, after the running pass. */
@@ -77,7 +85,7 @@ export class Compactor {
     const nowMs = settings.nowMs?.() ?? world.clock.wallMs()
     const plans = compactionPlans(this.logs(), nowMs)
     this.counts.looked(plans, world.clock.wallMs())
-    const plan = plans.find(({ log }) => !this.failed.has(log))
+    const plan = plans.find(({ log }) => !this.failed.has(log) && ![...this.pauses].some((pause) => pause.log === log))
     if (plan === undefined) return this.rest()
     const beganUs = world.clock.monotonicUs()
     const pass = new CompactionPass(plan, turns, {

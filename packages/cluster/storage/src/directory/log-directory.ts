@@ -32,6 +32,9 @@ import { Compactor } from '../compaction/compactor.ts'
 import { DirectoryCheckpoints } from './checkpoints.ts'
 import { closeCleanly, CLOSING_TRIES, type ClosingDirectory, TRUNCATION_POLL_US } from './closing.ts'
 import { type PartitionDirServices, PartitionDirs } from './partition-dirs.ts'
+import type { CopyOptions, LogCopy } from '../log-copy-types.ts'
+import type { SegmentedLog } from '../log/partition-log.ts'
+import { FileLogCopy } from './log-copy.ts'
 import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
 import { SettledLogs } from './settled-logs.ts'
 
@@ -238,6 +241,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
 
   create(request: CreateLog, done: Done<PartitionLog>): void {
     this.dirs.create(request, done)
+  }
+
+  copy(log: PartitionLog, options: CopyOptions): LogCopy<PartitionLog> {
+    return new FileLogCopy(log as SegmentedLog, this, options)
   }
 
   delete(log: PartitionLog): void {

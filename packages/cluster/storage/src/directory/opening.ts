@@ -3,6 +3,7 @@ import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../ty
 import {
   CLEAN_SHUTDOWN,
   dirName,
+  FUTURE_REPLICAS,
   LOG_SIZES,
   type NamedPartition,
   partitionOfMarkedDir,
@@ -161,7 +162,11 @@ export class DirectoryOpening {
         if (error === null) found = entries
         ended(error)
       })
-    this.directory.untilRoom(list)((error) => {
+    const removeCopies: Step = (ended) =>
+      found.some(({ name }) => name === FUTURE_REPLICAS)
+        ? disk.remove(`${path}/${FUTURE_REPLICAS}`, ended)
+        : ended(null)
+    this.directory.untilRoom((ended) => inOrder([list, removeCopies], ended))((error) => {
       if (error !== null) return done(error)
       const { rounds, deleted, foreign } = survey(found, this.found)
       reportForeign(this.directory.world.log, path, foreign)

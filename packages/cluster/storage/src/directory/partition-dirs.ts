@@ -5,6 +5,7 @@ import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { PartitionDirClaims, randomHex } from './dir-claims.ts'
 import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
+import { type CopiedLog, installCopy } from './log-installation.ts'
 
 /** The parent log directory. */
 export interface PartitionDirServices extends CreationServices {
@@ -101,6 +102,39 @@ export class PartitionDirs {
       this.adopt(log)
       done(null, log)
     })
+  }
+
+  /** Makes a complete copy one of these logs. The checkpoints have it when `done` is called. */
+  install(copy: CopiedLog, done: Done<PartitionLog>): void {
+    const { directory, claims } = this
+    const name = dirName(copy.topic, copy.partition)
+    const rejection = (): IoError | null =>
+      directory.closing ? new IoError('ECLOSED', directory.path, 'the log directory is closing') : this.rejection(name)
+    if (rejection() !== null) return done(rejection(), NO_LOG)
+    claims.claim(copy.topic, copy.partition, (unclaimed, dir) => {
+      if (unclaimed !== null) return done(unclaimed, NO_LOG)
+      installCopy(directory, copy, dir, (error, log) => {
+        const rejected = error ?? rejection()
+        if (rejected === null) return this.adoptCopy(log, done)
+        if (error === null) log.release()
+        claims.abandon(name, dir, () => done(rejected, NO_LOG))
+      })
+    })
+  }
+
+  private adoptCopy(log: SegmentedLog, done: Done<PartitionLog>): void {
+    const { directory } = this
+    const { journal } = directory
+    this.adopt(log)
+    // The entry changes nothing. Its group records that the entries of an earlier log of this partition are obsolete.
+    journal?.changed(log, { op: 'trim', from: log.logStart })
+    inOrder(
+      [(ended) => directory.checkpoint(ended), (ended) => (journal === null ? ended(null) : journal.flush(ended))],
+      (error) => {
+        if (error !== null && directory.failed === null) this.delete(log)
+        done(error, log)
+      },
+    )
   }
 
   delete(log: PartitionLog): void {

@@ -28,6 +28,8 @@ const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
 export const TOPIC_NAME = 'topic-name'
 /** Holds the directories of unknown topics and of quarantined or diverged logs. They are never opened. */
 export const STRAY = 'stray'
+/** Holds the incomplete copies of logs that are moving here from another log directory. Startup removes it. */
+export const FUTURE_REPLICAS = 'future-replicas'
 /** The default directory of the cache for reads from tiered storage. No partition can have this name. */
 export const REMOTE_CACHE = 'remote-log-cache'
 export const DELETED_FILE = '.deleted'
@@ -61,6 +63,8 @@ const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   JOURNAL_ID,
   STRAY,
   REMOTE_CACHE,
+  FUTURE_REPLICAS,
+  'replica-moves',
   'meta.properties',
   '.millrace-lock',
   'reserved-space',

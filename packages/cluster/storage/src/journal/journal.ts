@@ -167,8 +167,7 @@ export class Journal {
    */
   releaseRecords(log: JournaledLog & { readonly logStart: number }, done: Done<void>): void {
     const steps = [
-      (ended: Done<void>) => this.flush(ended),
-      (ended: Done<void>) => this.checkpoints.next(ended),
+      (ended: Done<void>) => this.checkpoint(ended),
       (ended: Done<void>) =>
         this.ended ? ended(this.endedError()) : this.changed(log, { op: 'trim', from: log.logStart }, ended),
     ]
@@ -194,6 +193,11 @@ export class Journal {
     inOrder([addGroup, (done) => this.checkpoints.next(done), addGroup], (error) => {
       if (error !== null) this.eraseSoon()
     })
+  }
+
+  /** Calls `done` after a checkpoint that covers all entries so far. */
+  checkpoint(done: Done<void>): void {
+    inOrder([(ended) => this.flush(ended), (ended) => this.checkpoints.next(ended)], done)
   }
 
   /** Stops writing. Queued entries fail, and so do calls of `flush`, in a later turn. */

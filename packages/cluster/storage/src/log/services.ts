@@ -14,6 +14,7 @@ import type { NewestRecords } from './newest-records.ts'
 
 /** What all logs of one directory share. */
 export interface LogServices {
+  readonly compactor: { pause(log: object): () => void }
   readonly world: World
   readonly flushMode: FlushMode
   readonly files: OpenFiles

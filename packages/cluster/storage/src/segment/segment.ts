@@ -71,6 +71,8 @@ export class Segment implements FileOwner {
   /** It was removed from the log. Reads in progress can finish. */
   removed = false
   awake = false
+  /** While this number stays the same, its log file only grows. */
+  truncations = 0
   /** The number in the name of its file until the journal has the truncation before it, and else null. Startup removes such files. */
   provisionalNumber: number | null = null
   /** It was truncated in memory. Its files are truncated once the journal has that. */
@@ -183,6 +185,7 @@ export class Segment implements FileOwner {
    * `offset`. Throws `IoError`, and then nothing has changed.
    */
   truncateAt(from: SegmentSources, offset: number, delayed: boolean): BatchBoundary {
+    this.truncations++
     const file = from.files.now(this)
     let gapEpoch = -1
     const cut = this.allOrNothing(() => {

@@ -78,4 +78,20 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     '',
   ]),
   ...LARGE_APPEND_BUGS,
+  rare(
+    'disks',
+    bug('a move between disks does not sync its copy', [
+      'cluster/storage/src/directory/log-copy.ts',
+      'isObsolete()) return this.sync(to, done)',
+      'isObsolete()) return done(null)',
+    ]),
+  ),
+  rare(
+    'disks',
+    bug('a move between disks omits the last appends', [
+      'cluster/storage/src/directory/log-copy.ts',
+      'this.pass((error) => {',
+      'if (this.isPrepared) return ended(null)\n this.pass((error) => {',
+    ]),
+  ),
 ]

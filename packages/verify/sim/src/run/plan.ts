@@ -87,6 +87,8 @@ export interface Plan {
   readonly consumers?: ConsumersPlan
   /** Controllers are killed while they write a divided decision. Absent in plans without that. */
   readonly killsBetweenParts?: true
+  /** An operator moves replicas between the disks of each broker. Absent in plans without that. */
+  readonly movesBetweenDisks?: true
   /** A share group. Absent in plans without one. */
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. Absent in plans without them. */
@@ -140,6 +142,7 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
       groups: 0,
     },
   },
+  disks: { recurring: 1, rates: { thinkMeanUs: 100_000 } },
   macos: { recurring: 1, rates: { thinkMeanUs: 100_000 } },
   windows: { recurring: 2, rates: { thinkMeanUs: 100_000 } },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },

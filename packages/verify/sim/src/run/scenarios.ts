@@ -251,6 +251,18 @@ function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): A
   return faults(draw, nodes, atUs + draw.between(S, 3 * S))
 }
 
+/** Crashes and truncations while replicas move between disks, of which some are slow, full or broken. */
+function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+  const on = { atUs: atUs + draw.between(0, 5 * S), forUs: draw.between(S, 3 * S), node: draw.pick(nodes) }
+  const fault = draw.pick<Act>([
+    { kind: 'slow-disk', ...on },
+    { kind: 'disk-full', ...on },
+    { kind: 'dead-directory', ...on, comesBack: 'whole' },
+  ])
+  const crashes = draw.pick([powerCutOfAll, powerCuts, crashLoop, rollingRestart, isolatedLeaders])
+  return [...(draw.chance(50) ? [fault] : []), ...crashes(draw, nodes, atUs + draw.between(2 * S, 5 * S))]
+}
+
 function none(): Act[] {
   return []
 }
@@ -283,6 +295,7 @@ const SCENARIOS = {
   'divided-decisions': brokersComeAndGo,
   'interrupted-elections': rollingRestart,
   'large-appends': powerCuts,
+  disks: diskFaults,
   macos: powerCuts,
   windows: powerCuts,
   // These have no sequence that is repeated: see `variations.ts`.

@@ -18,6 +18,7 @@ import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
 import { type Course, courseOf } from './course.ts'
 import { addForeignFile, checkForeignFiles } from './foreign-files.ts'
+import { DiskOperator, unfinishedDiskMove } from './disk-moves.ts'
 import { leftoverDirectory } from './leftover-directories.ts'
 import { Judge } from './judge.ts'
 import { Nemesis } from './nemesis.ts'
@@ -166,6 +167,8 @@ export class Simulation implements NodeWatcher {
     this.judge.after(0, () => this.workload.start())
     if (this.plan.founders !== undefined || this.plan.acts.some(isOfOperator))
       this.workload.operate(() => this.operations.membership.next())
+    const disks = this.plan.movesBetweenDisks === true ? new DiskOperator(this.plan) : null
+    if (disks !== null) this.workload.operate(() => disks.next(this.invariants.image, this.schedule.nowUs))
     this.watchRecovery()
     await this.judge.drive(this.plan.horizonUs)
     this.nemesis.freeze()
@@ -181,6 +184,12 @@ export class Simulation implements NodeWatcher {
     await this.judge.until('clients-come-to-an-end', (done) => this.workload.quiesce(done), clientsEndUs(this.plan))
     await this.settling.replaceDisks()
     await this.judge.waitUntil('transactions-end', () => this.invariants.openTransaction(), TRANSACTIONS_END_US)
+    if (this.plan.movesBetweenDisks === true)
+      await this.judge.waitUntil(
+        'disk-moves-end',
+        () => unfinishedDiskMove(this.cluster.nodes, this.invariants.image),
+        DIRECTORY_CLEANUP_US,
+      )
     await this.judge.drive(this.schedule.nowUs + QUIET_US)
     this.invariants.quiet()
     if (this.isWhole)

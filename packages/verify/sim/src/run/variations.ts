@@ -4,6 +4,7 @@ import { withLastingFault } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import { withWrongClocks } from './clocks-plan.ts'
 import { withDamagedFiles } from './damaged-files.ts'
+import { withDiskMoves } from './disk-moves.ts'
 import { withDividedDecisions } from './divided-decisions.ts'
 import { withForeignFiles } from './foreign-files.ts'
 import { withDrawnNames } from './names.ts'
@@ -28,6 +29,14 @@ const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
   [25, withBalancer],
 ]
 
+/** What half of the plans of `disks` combine their moves with. */
+const DISK_BASES: readonly Variation[] = [
+  withTiers,
+  withLargeAppends,
+  (plan) => onSystem(plan, 'windows'),
+  (plan) => withDividedDecisions(withDrawnNames(until(plan, 25 * S))),
+]
+
 /** What scenarios change besides the faults. */
 const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   migration: withMove,
@@ -48,6 +57,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'interrupted-elections': (plan) =>
     withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
   'large-appends': withLargeAppends,
+  disks: (plan) => withDiskMoves(DISK_BASES[plan.seed % 8]?.(plan) ?? until(plan, 30 * S)),
   macos: (plan) => onSystem(plan, 'macos'),
   windows: (plan) => onSystem(plan, 'windows'),
   'damaged-files': withDamagedFiles,

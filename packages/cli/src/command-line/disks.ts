@@ -1,0 +1,38 @@
+import type { Command } from 'commander'
+import { parseSize } from '../byte-sizes.ts'
+import { unsigned, withCluster } from './options.ts'
+
+export function addDisk(program: Command): void {
+  const disk = program
+    .command('disk')
+    .description('list the log directories of brokers, and move replicas between them')
+  const load = () => import('../commands/disk.ts')
+  const onBroker = (name: string): Command =>
+    withCluster(disk.command(name)).argument('<broker>', 'broker id', unsigned)
+  const onDisk = (name: string): Command => onBroker(name).argument('<path>', 'a log directory of the broker')
+  withCluster(disk.command('list'))
+    .argument('[broker]', 'broker id; all running brokers by default', unsigned)
+    .description('show the state, replicas and free space of each log directory')
+    .option('--replicas', 'show each replica, and the copies of those that are moving')
+    .action(async (broker, options) => (await load()).listDisks(broker, options))
+  onBroker('move')
+    .argument('<replica>', 'topic and partition, such as orders-0')
+    .description('move a replica to another log directory of its broker')
+    .requiredOption('--to <path>', 'the target; the current directory cancels a move')
+    .action(async (broker, replica, options) => (await load()).moveReplica(broker, replica, options))
+  onDisk('drain')
+    .description('cordon a log directory and move its replicas to the others, so that it can be removed')
+    .option('--dry-run', 'show the plan without executing it')
+    .option('--cancel', 'cancel the moves in progress, and uncordon the directory')
+    .action(async (broker, path, options) => (await load()).drainDisk(broker, path, options))
+  onDisk('cordon')
+    .description('place no new replicas in a log directory')
+    .action(async (broker, path, options) => (await load()).setCordon(broker, path, { ...options, cordoned: true }))
+  onDisk('uncordon')
+    .description('place new replicas in a log directory again')
+    .action(async (broker, path, options) => (await load()).setCordon(broker, path, { ...options, cordoned: false }))
+  onBroker('throttle')
+    .argument('<size>', 'bytes per second, such as 50MB, or off', (text) => (text === 'off' ? text : parseSize(text)))
+    .description('limit the rate at which a broker copies replicas between its log directories')
+    .action(async (broker, rate, options) => (await load()).setThrottle(broker, rate, options))
+}

@@ -1,0 +1,22 @@
+/**
+ * Runs tasks on directories of the same name one after another. A topic that is recreated uses the same directory names, so
+ * creating, moving and replacing them must not overlap.
+ */
+export class DirectoryQueues {
+  private readonly waiting = new Map<string, (() => void)[]>()
+
+  /** Calls `task` once no other task works on the partition directory. The next one starts when `ended` is called. */
+  run(name: string, task: (ended: () => void) => void): void {
+    const start = (): void => task(() => this.next(name))
+    const queue = this.waiting.get(name)
+    if (queue !== undefined) return void queue.push(start)
+    this.waiting.set(name, [])
+    start()
+  }
+
+  private next(name: string): void {
+    const start = this.waiting.get(name)?.shift()
+    if (start === undefined) this.waiting.delete(name)
+    else start()
+  }
+}

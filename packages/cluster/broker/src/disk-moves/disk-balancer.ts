@@ -1,0 +1,89 @@
+import type { World } from '@millrace/base'
+import { balancerSettings, balancerState, type ClusterImage, isLogDirCordoned, isReassigning } from '@millrace/metadata'
+import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import type { LogDirectories } from '../directories/log-directories.ts'
+import type { LogDirectory } from '../directories/log-directory.ts'
+import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { BrokerConfig } from '../types.ts'
+import { planDiskMoves, type PlannedDisk } from './disk-plan.ts'
+import type { WantedMove } from './move-list.ts'
+
+/** Retention makes sizes rise and fall by whole segments. So a replica that was moved, or could not be, stays for this time. */
+const COOLDOWN_US = 6 * 3_600_000_000
+/** Bounds the work of one plan. */
+const MAX_PLANNED_MOVES = 100
+
+export interface DiskBalancerDeps {
+  readonly world: World
+  readonly config: BrokerConfig
+  readonly image: ClusterImage
+  readonly directories: LogDirectories
+  readonly slots: ReplicaSlots
+}
+
+interface Candidate {
+  readonly slot: ReplicaSlot
+  readonly sizeBytes: number
+}
+
+/** Decides when the disks of this broker are evened out, and which replicas may move for that. */
+export class DiskBalancer {
+  private readonly deps: DiskBalancerDeps
+  private readonly excludedUntilUs = new WeakMap<ReplicaSlot, number>()
+  private quietSinceUs: number
+
+  constructor(deps: DiskBalancerDeps) {
+    this.deps = deps
+    this.quietSinceUs = deps.world.clock.monotonicUs()
+  }
+
+  get isEnabled(): boolean {
+    return balancerState(this.deps.image).status.state !== 'off'
+  }
+
+  /** The next plan is made after `auto.balance.delay.ms`. */
+  postpone(): void {
+    this.quietSinceUs = this.deps.world.clock.monotonicUs()
+  }
+
+  exclude(slot: ReplicaSlot): void {
+    this.excludedUntilUs.set(slot, this.deps.world.clock.monotonicUs() + COOLDOWN_US)
+  }
+
+  /** The moves to begin now. There are none while replicas move between brokers, which changes the sizes. */
+  plan(): readonly WantedMove[] {
+    const { world, config, image, directories } = this.deps
+    if (!this.isEnabled || balancerState(image).moves.size > 0) return []
+    const { delayMs, maxMoves, excludedTopics } = balancerSettings(image, config.properties)
+    if (world.clock.monotonicUs() - this.quietSinceUs < delayMs * 1000) return []
+    this.postpone()
+    const properties = brokerProperties(image, config.nodeId, config.properties)
+    const minGapBytes = parseWhole(brokerConfigValue(properties, 'auto.balance.disk.min.gap.bytes'))
+    const disks = directories.usable
+      .filter((one) => !one.stalled && one.logs.totalBytes > 0 && !isLogDirCordoned(image, config.nodeId, one))
+      .map((directory) => ({ directory, ...this.measure(directory, excludedTopics) }))
+    const limits = { maxMoves: Math.min(maxMoves, MAX_PLANNED_MOVES), minGapBytes }
+    return planDiskMoves<Candidate, { directory: LogDirectory }>(disks, limits).map(({ replica: { slot }, to }) => {
+      this.exclude(slot)
+      const { topicId, partition } = slot.image
+      return { topicId, partition, directoryId: to.directory.directoryId, isAutomatic: true }
+    })
+  }
+
+  private measure(directory: LogDirectory, excludedTopics: ReadonlySet<string>): PlannedDisk<Candidate> {
+    const nowUs = this.deps.world.clock.monotonicUs()
+    const movable: Candidate[] = []
+    let usedBytes = 0
+    for (const slot of this.deps.slots.slots()) {
+      const { found, image, replica } = slot
+      if (found?.directory !== directory) continue
+      const { sizeBytes } = found.log
+      usedBytes += sizeBytes
+      const isExcluded = excludedTopics.has(image.topic) || (this.excludedUntilUs.get(slot) ?? 0) > nowUs
+      if (replica !== null && image.leader !== -1 && !isReassigning(image) && !isExcluded)
+        movable.push({ slot, sizeBytes })
+    }
+    return { capacityBytes: directory.logs.totalBytes, spareBytes: directory.spareBytes, usedBytes, movable }
+  }
+}

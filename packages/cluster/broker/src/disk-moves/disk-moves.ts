@@ -1,0 +1,254 @@
+import { ErrorCode, LIMITS, type Timer, type World } from '@millrace/base'
+import { balancerState, isLogDirCordoned } from '@millrace/metadata'
+import type { DirectoryAssignment } from '@millrace/rpc'
+import { brokerConfigValue, directoryPath, parseWhole } from '@millrace/settings'
+import type { Membership } from '../controller-link/membership.ts'
+import type { LogDirectories } from '../directories/log-directories.ts'
+import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
+import type { PartitionLogger } from '../partition-logger.ts'
+import { assignedDirectory } from '../replicas/partition-state.ts'
+import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { BrokerConfig, FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
+import { CopyThrottle } from './copy-throttle.ts'
+import { DiskBalancer } from './disk-balancer.ts'
+import type { MoveList, WantedMove } from './move-list.ts'
+import { type MoveOutcome, ReplicaMove, type ReplicaMoveDeps } from './replica-move.ts'
+
+const PARALLEL_MOVES = 4
+const TICK_US = 1_000_000
+const RETRY_US = 5_000_000
+/** How long the directory is remembered for a replica that this broker does not have yet. */
+const ARRIVAL_TIMEOUT_US = 3_600_000_000
+
+export interface DiskMovesDeps {
+  readonly world: World
+  readonly config: BrokerConfig
+  readonly partitionLogger: PartitionLogger
+  readonly membership: Membership
+  readonly directories: LogDirectories
+  readonly slots: ReplicaSlots
+  readonly moveList: MoveList
+  readonly replicaSet: ReplicaMoveDeps['replicaSet'] & { readonly isFollowing: boolean }
+}
+
+/** Accepts moves between the log directories of this broker, and runs a few at a time until each replica is where it should be. */
+export class DiskMoves implements LogDirMoves {
+  private readonly deps: DiskMovesDeps
+  private readonly moveDeps: ReplicaMoveDeps
+  private readonly balancer: DiskBalancer
+  private readonly running = new Map<ReplicaSlot, ReplicaMove>()
+  /** Replicas whose log an operator has put into another directory than the assigned one. The metadata is corrected before they move. */
+  private readonly corrections = new Set<ReplicaSlot>()
+  private readonly retryAtUs = new WeakMap<WantedMove, number>()
+  private readonly absentSinceUs = new WeakMap<WantedMove, number>()
+  private timer: Timer | null = null
+
+  constructor(deps: DiskMovesDeps) {
+    const { world, config, membership, directories, replicaSet, slots } = deps
+    this.deps = deps
+    const throttle = new CopyThrottle(world, () => this.bytesPerSecond)
+    const ended = (move: ReplicaMove, outcome: MoveOutcome): void => this.ended(move, outcome)
+    this.moveDeps = { world, brokerId: config.nodeId, membership, directories, throttle, replicaSet, ended }
+    this.balancer = new DiskBalancer({ world, config, image: membership.image, directories, slots })
+  }
+
+  start(): void {
+    if (this.deps.directories.list.length < 2) return
+    this.timer = this.deps.world.timers.after(0, () => this.tick())
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.timer = null
+    for (const move of this.running.values()) move.stop()
+  }
+
+  /** What the next heartbeat asks of the controller. */
+  get assignments(): readonly DirectoryAssignment[] {
+    const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
+    for (const slot of this.corrections) {
+      const { topicId, partition, leaderEpoch } = slot.image
+      if (!this.isMisplaced(slot)) this.corrections.delete(slot)
+      else if (requests.length < LIMITS.replicasPerReport)
+        requests.push({ topicId, partition, leaderEpoch, directoryId: slot.found.directory.directoryId })
+    }
+    return requests
+  }
+
+  alter(targets: readonly LogDirTarget[], done: (errors: readonly ErrorCode[]) => void): void {
+    const { moveList } = this.deps
+    const errors = targets.map((target) => this.accept(target))
+    if (moveList.size === 0) return done(errors)
+    moveList.save((isSaved) => {
+      this.tickSoon()
+      done(errors.map((error) => (error === ErrorCode.NONE && !isSaved ? ErrorCode.KAFKA_STORAGE_ERROR : error)))
+    })
+  }
+
+  futureReplicas(): readonly FutureReplica[] {
+    return [...this.deps.moveList.all()].flatMap((wanted) => {
+      const slot = this.deps.slots.get(wanted.topicId, wanted.partition)
+      const target = this.findTarget(wanted)
+      if (slot === undefined || slot.found === null || target === undefined || slot.found.directory === target)
+        return []
+      const { topic, partition, sizeBytes: totalBytes, endOffset, logStart } = slot.found.log
+      const move = this.running.get(slot)
+      const sizeBytes = move?.target === target ? Math.min(move.copiedBytes, totalBytes) : 0
+      const lag = Math.ceil((endOffset - logStart) * (1 - sizeBytes / Math.max(totalBytes, 1)))
+      return [{ path: target.path, topic, partition, sizeBytes, lag }]
+    })
+  }
+
+  private accept({ topic, partition, path }: LogDirTarget): ErrorCode {
+    const { directories, membership, slots, moveList, config } = this.deps
+    const target = directories.list.find((directory) => directory.path === directoryPath(path))
+    if (target === undefined) return ErrorCode.LOG_DIR_NOT_FOUND
+    if (target.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (!membership.serving()) return ErrorCode.REPLICA_NOT_AVAILABLE
+    const topicId = membership.image.topicByName(topic)?.id
+    if (topicId === undefined || membership.image.partition(topicId, partition) === null)
+      return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const slot = slots.get(topicId, partition)
+    if (slot?.phase === 'offline') return ErrorCode.KAFKA_STORAGE_ERROR
+    const found = slot?.found ?? null
+    const { directoryId } = target
+    // The current directory cancels a move, and a repeated request changes nothing.
+    if (found?.directory !== target && moveList.get({ topicId, partition })?.directoryId !== directoryId) {
+      if (isLogDirCordoned(membership.image, config.nodeId, target)) return ErrorCode.INVALID_REPLICA_ASSIGNMENT
+      if (target.stalled || (found?.log.sizeBytes ?? 0) > target.spareBytes) return ErrorCode.KAFKA_STORAGE_ERROR
+    }
+    if (directories.list.length > 1) moveList.set({ topicId, partition, directoryId, isAutomatic: false })
+    const move = slot && this.running.get(slot)
+    if (move !== undefined && move.target !== target) move.abort({ kind: 'interrupted', reason: 'it was cancelled' })
+    // As in Kafka, the directory is remembered, and the tool repeats its request until the replica exists.
+    return found === null ? ErrorCode.REPLICA_NOT_AVAILABLE : ErrorCode.NONE
+  }
+
+  private tickSoon(): void {
+    if (this.timer === null) return
+    this.timer.cancel()
+    this.start()
+  }
+
+  private tick(): void {
+    const { world, membership, replicaSet, moveList, slots, directories, config } = this.deps
+    this.timer = world.timers.after(TICK_US, () => this.tick())
+    if (!membership.serving() || replicaSet.isFollowing) return
+    for (const wanted of moveList.all()) this.advance(wanted)
+    // A disk that is about to be removed must not be the assigned one of any replica.
+    if (directories.usable.some((directory) => isLogDirCordoned(membership.image, config.nodeId, directory)))
+      for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
+    if (moveList.size > 0 && this.futureReplicas().length > 0) return this.balancer.postpone()
+    const planned = this.balancer.plan()
+    for (const move of planned) moveList.set(move)
+    if (planned.length > 0) moveList.save(() => this.tickSoon())
+  }
+
+  private advance(wanted: WantedMove): void {
+    const { slots, moveList, world } = this.deps
+    const slot = slots.get(wanted.topicId, wanted.partition)
+    if (slot === undefined) return this.awaitArrival(wanted)
+    const move = this.running.get(slot)
+    const target = this.findTarget(wanted)
+    if (move === undefined && this.isMisplaced(slot)) return void this.corrections.add(slot)
+    if (target !== undefined && slot.found?.directory === target)
+      return move === undefined ? moveList.delete(wanted) : undefined
+    const reason = this.findObstacle(wanted, slot, target)
+    if (reason !== null) return move === undefined ? this.giveUp(slot, reason) : move.abort({ kind: 'failed', reason })
+    const isDue = (this.retryAtUs.get(wanted) ?? 0) <= world.clock.monotonicUs()
+    if (move === undefined && isDue && this.running.size < PARALLEL_MOVES) this.begin(slot, target as LogDirectory)
+  }
+
+  private findObstacle(wanted: WantedMove, slot: ReplicaSlot, target: LogDirectory | undefined): string | null {
+    const { membership, config } = this.deps
+    if (target === undefined) return 'the target directory is offline or was removed'
+    if (slot.phase === 'offline') return 'the replica is offline'
+    if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
+    return wanted.isAutomatic && !this.balancer.isEnabled ? 'automatic balancing was disabled' : null
+  }
+
+  private awaitArrival(wanted: WantedMove): void {
+    const { world, membership, moveList } = this.deps
+    const nowUs = world.clock.monotonicUs()
+    const sinceUs = this.absentSinceUs.get(wanted) ?? nowUs
+    this.absentSinceUs.set(wanted, sinceUs)
+    if (nowUs - sinceUs > ARRIVAL_TIMEOUT_US || !membership.image.topics.has(wanted.topicId)) moveList.delete(wanted)
+  }
+
+  private begin(slot: ReplicaSlot, target: LogDirectory): void {
+    const { replica, image } = slot
+    if (
+      replica === null ||
+      image.leader === -1 ||
+      replica.directory.directoryId !== assignedDirectory(image, this.deps.config.nodeId)
+    )
+      return
+    let neededBytes = replica.sizeBytes
+    for (const other of this.running.values())
+      if (other.target === target) neededBytes += other.source.log.sizeBytes - other.copiedBytes
+    if (neededBytes > target.spareBytes) return this.giveUp(slot, `${target.path} has too little free space`)
+    const move = new ReplicaMove(this.moveDeps, slot, target)
+    slot.move = move
+    this.running.set(slot, move)
+    const waits = this.deps.membership.assignsDirectories
+      ? ''
+      : '; it completes when all nodes are upgraded and a controller is reachable'
+    this.deps.partitionLogger.info(logFields(move), `moving replica to another log directory${waits}`)
+  }
+
+  private ended(move: ReplicaMove, outcome: MoveOutcome): void {
+    const { partitionLogger, moveList, world } = this.deps
+    const { slot } = move
+    slot.move = null
+    this.running.delete(slot)
+    this.balancer.postpone()
+    this.tickSoon()
+    if (outcome.kind === 'moved') return partitionLogger.info(logFields(move), 'replica moved to another log directory')
+    const wanted = moveList.get(slot.image)
+    const isWanted = wanted?.directoryId === move.target.directoryId
+    if (isWanted && outcome.kind === 'failed') return this.giveUp(slot, outcome.reason)
+    if (isWanted) this.retryAtUs.set(wanted, world.clock.monotonicUs() + RETRY_US)
+    partitionLogger.warn(logFields(move), `the move of a replica was interrupted: ${outcome.reason}`)
+  }
+
+  private giveUp(slot: ReplicaSlot, reason: string): void {
+    const { topic, partition } = slot.image
+    this.deps.moveList.delete(slot.image)
+    this.balancer.exclude(slot)
+    const event = `cannot move the replica to another log directory: ${reason}; it stays where it is`
+    this.deps.partitionLogger.error({ topic, partition }, event)
+  }
+
+  /** If the assigned directory is offline, it may have a newer log than the one in use. */
+  private isMisplaced(slot: ReplicaSlot): slot is ReplicaSlot & { readonly found: FoundLog } {
+    const assigned = assignedDirectory(slot.image, this.deps.config.nodeId)
+    const { replica } = slot
+    return (
+      replica !== null &&
+      assigned !== null &&
+      replica.directory.directoryId !== assigned &&
+      this.deps.directories.has(assigned)
+    )
+  }
+
+  private findTarget({ directoryId }: WantedMove): LogDirectory | undefined {
+    return this.deps.directories.list.find(
+      (directory) => directory.directoryId === directoryId && directory.failure === null,
+    )
+  }
+
+  private get bytesPerSecond(): number {
+    const { membership, config, moveList } = this.deps
+    const properties = brokerProperties(membership.image, config.nodeId, config.properties)
+    const rate = parseWhole(brokerConfigValue(properties, 'replica.alter.log.dirs.io.max.bytes.per.second'))
+    const areAutomatic = [...this.running.keys()].every(({ image }) => moveList.get(image)?.isAutomatic === true)
+    return areAutomatic && this.balancer.isEnabled
+      ? Math.min(rate, balancerState(membership.image).bytesPerSecond)
+      : rate
+  }
+}
+
+function logFields({ source, target }: ReplicaMove): { topic: string; partition: number; from: string; to: string } {
+  return { topic: source.log.topic, partition: source.log.partition, from: source.directory.path, to: target.path }
+}

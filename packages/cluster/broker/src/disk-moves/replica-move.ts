@@ -1,0 +1,209 @@
+import { type IoError, isShortage, type Timer, type World } from '@millrace/base'
+import type { DirectoryAssignment } from '@millrace/rpc'
+import type { LogCopy, PartitionLog } from '@millrace/storage'
+import type { Membership } from '../controller-link/membership.ts'
+import type { LogDirectories } from '../directories/log-directories.ts'
+import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
+import { assignedDirectory } from '../replicas/partition-state.ts'
+import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
+import type { CopyThrottle } from './copy-throttle.ts'
+
+/** The replica is suspended when the copy lacks at most this much, or when a pass was so short that the next one will be, too. */
+const LAST_PASS_BYTES = 1 << 20
+const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
+/** If the last pass takes longer, the replica returns to its old log. */
+const LAST_PASS_TIMEOUT_US = 10_000_000
+const RETRY_US = 1_000_000
+
+/** `interrupted`: it may be tried again. */
+export type MoveOutcome =
+  | { readonly kind: 'moved' }
+  | { readonly kind: 'interrupted' | 'failed'; readonly reason: string }
+
+export interface ReplicaMoveDeps {
+  readonly world: World
+  readonly brokerId: number
+  readonly membership: Membership
+  readonly directories: LogDirectories
+  readonly throttle: CopyThrottle
+  readonly replicaSet: {
+    suspend(slot: ReplicaSlot): void
+    continueWith(slot: ReplicaSlot, found: FoundLog): void
+  }
+  ended(move: ReplicaMove, outcome: MoveOutcome): void
+}
+
+/**
+ * One attempt to move a replica to another log directory. Its commit point is the metadata record that assigns that directory.
+ *
+ * | phase      | replica   | what happens                                           | a restart uses       |
+ * |------------|-----------|--------------------------------------------------------|----------------------|
+ * | copying    | serves    | passes copy the files                                  | the source           |
+ * | finishing  | suspended | the last pass; the copy becomes a log of the target    | the source           |
+ * | committing | suspended | both logs are equal; the controller is asked to assign | the assigned one     |
+ * | ended      | serves    | the other log is deleted                               | the assigned one     |
+ *
+ * A request is valid for one leader epoch, and the controller answers it by starting the next. So in any later epoch the metadata has the final
+ * word, whatever became of the request. An attempt that is given up requests the source, because a leader cannot resume in its old epoch.
+ */
+export class ReplicaMove implements SlotMove {
+  readonly slot: ReplicaSlot
+  readonly source: FoundLog
+  readonly target: LogDirectory
+  /** To be sent with every heartbeat. */
+  request: DirectoryAssignment | null = null
+  private readonly deps: ReplicaMoveDeps
+  private readonly copy: LogCopy<PartitionLog>
+  private phase: 'copying' | 'finishing' | 'committing' | 'ended' = 'copying'
+  private installed: FoundLog | null = null
+  /** Set once the attempt is given up. */
+  private failure: MoveOutcome | null = null
+  private timer: Timer | null = null
+
+  constructor(deps: ReplicaMoveDeps, slot: ReplicaSlot, target: LogDirectory) {
+    const { throttle } = deps
+    this.deps = deps
+    this.slot = slot
+    this.source = slot.found as FoundLog
+    this.target = target
+    this.copy = target.logs.copy(this.source.log, {
+      acquire: (bytes, granted) =>
+        this.isSwitching ? throttle.bypass(bytes, granted) : throttle.acquire(bytes, granted),
+    })
+    this.after(0, () => this.catchUp())
+  }
+
+  get isSwitching(): boolean {
+    return this.phase === 'finishing' || this.phase === 'committing'
+  }
+
+  get copiedBytes(): number {
+    return this.copy.sizeBytes
+  }
+
+  /** Gives the attempt up. It still succeeds if the controller has already assigned the target and nothing else is possible. */
+  abort(failure: MoveOutcome): void {
+    this.failure ??= failure
+    this.copy.close()
+    if (this.phase === 'copying') this.end(failure)
+    else if (this.phase === 'finishing') this.commit()
+  }
+
+  /** The broker stops. The next start finds out from the metadata which log counts. */
+  stop(): void {
+    this.phase = 'ended'
+    this.request = null
+    this.timer?.cancel()
+    this.copy.close()
+  }
+
+  removed(): void {
+    if (this.installed !== null) this.deps.directories.delete(this.installed)
+    this.end({ kind: 'interrupted', reason: 'the replica was removed' })
+  }
+
+  partitionChanged(): void {
+    const { slot, source, installed, request } = this
+    const { brokerId, directories, replicaSet } = this.deps
+    if (request === null || slot.image.leaderEpoch <= request.leaderEpoch) return
+    const assigned = assignedDirectory(slot.image, brokerId)
+    // An election came first, or the attempt was given up after the request.
+    if (assigned !== this.preferred.directoryId && this.preferred.failure === null && slot.image.leader !== -1)
+      return this.commit()
+    const isMoved = installed !== null && assigned === this.target.directoryId
+    const [kept, other] = isMoved ? [installed, source] : [source, installed]
+    if (other !== null) directories.dropDuplicate(other, kept)
+    this.end(
+      isMoved
+        ? { kind: 'moved' }
+        : (this.failure ?? { kind: 'interrupted', reason: 'the partition has no leader, or a disk has failed' }),
+    )
+    replicaSet.continueWith(slot, kept)
+  }
+
+  private get preferred(): LogDirectory {
+    const isUsable = this.installed?.log.quarantined === null && this.target.failure === null
+    return isUsable && this.failure === null ? this.target : this.source.directory
+  }
+
+  private catchUp(): void {
+    const { clock } = this.deps.world
+    const beganUs = clock.monotonicUs()
+    this.copy.catchUp((error) => {
+      if (this.phase !== 'copying') return
+      if (error !== null && !isTransient(error)) return this.failed(error)
+      if (error !== null || !this.maySwitch) return this.after(RETRY_US, () => this.catchUp())
+      const wasShort = clock.monotonicUs() - beganUs <= SHORT_PASS.us
+      if (this.copy.missingBytes <= (wasShort ? SHORT_PASS.missingBytes : LAST_PASS_BYTES)) this.finish()
+      else this.catchUp()
+    })
+  }
+
+  /** The replica is suspended only if the controller is likely to answer at once. */
+  private get maySwitch(): boolean {
+    const { slot, source, target } = this
+    const { membership, brokerId } = this.deps
+    const broker = membership.image.brokers.get(brokerId)
+    // A replica must not escape the doubt about a directory that was restored from a backup.
+    const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
+    const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
+    return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled
+  }
+
+  private finish(): void {
+    const { slot, source, target, copy } = this
+    const { directories, replicaSet } = this.deps
+    const highWatermark = slot.replica?.machine.highWatermark ?? source.log.highWatermark
+    this.phase = 'finishing'
+    replicaSet.suspend(slot)
+    this.after(LAST_PASS_TIMEOUT_US, () => this.abort({ kind: 'interrupted', reason: 'a disk is too slow' }))
+    directories.withName(target, source.log, (released) =>
+      copy.finish(highWatermark, (error, log) => {
+        if (error === null) this.finished({ directory: target, log })
+        else if (this.phase === 'finishing') this.failed(error)
+        released()
+      }),
+    )
+  }
+
+  private finished(installed: FoundLog): void {
+    this.target.replicas++
+    if (this.phase !== 'finishing') return this.deps.directories.delete(installed)
+    this.installed = installed
+    this.commit()
+  }
+
+  private commit(): void {
+    const { topicId, topic, partition, leaderEpoch } = this.slot.image
+    const { membership, world } = this.deps
+    this.phase = 'committing'
+    this.request = { topicId, partition, leaderEpoch, directoryId: this.preferred.directoryId }
+    membership.heartbeatSoon()
+    const event =
+      'a moving replica is out of service until a controller confirms its log directory: check the controllers'
+    this.after(LAST_PASS_TIMEOUT_US, () => world.log.error({ topic, partition }, event))
+  }
+
+  private failed(error: IoError): void {
+    const { slot, source, target } = this
+    const isReplaced = slot.found !== source || slot.phase !== 'serving'
+    const isTargetBroken = (error.code === 'EIO' || error.code === 'EROFS') && error.path.startsWith(`${target.path}/`)
+    this.abort({ kind: isTransient(error) || isReplaced ? 'interrupted' : 'failed', reason: error.message })
+    if (isTargetBroken) this.deps.directories.fail(target, error)
+  }
+
+  private end(outcome: MoveOutcome): void {
+    this.stop()
+    this.deps.ended(this, outcome)
+  }
+
+  private after(delayUs: number, run: () => void): void {
+    this.timer?.cancel()
+    this.timer = this.deps.world.timers.after(delayUs, run)
+  }
+}
+
+/** A copy does not wait for disk space: it frees what it has taken, for the replicas that are there. */
+function isTransient(error: IoError): boolean {
+  return isShortage(error) && error.code !== 'ENOSPC'
+}

@@ -1,0 +1,320 @@
+import { type DirEntry, type Done, type File, IoError, replaceSmallFile, type Steps } from '@millrace/base'
+import {
+  EARLIER_PRODUCERS,
+  FUTURE_REPLICAS,
+  LEADER_EPOCHS,
+  PARTITION_METADATA,
+  PURGE_MARK,
+  segmentFileName,
+  snapshotOfName,
+} from '../disk/file-names.ts'
+import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import type { SegmentedLog } from '../log/partition-log.ts'
+import type { Segment } from '../segment/segment.ts'
+import type { CopyOptions, LogCopy } from '../log-copy-types.ts'
+import type { PartitionLog } from '../types.ts'
+import { encodeEpochs, encodePartitionMetadata } from './checkpoint-text.ts'
+import { randomHex } from './dir-claims.ts'
+import { NO_LOG } from './log-creation.ts'
+import type { CopiedLog } from './log-installation.ts'
+import type { PartitionDirs, PartitionDirServices } from './partition-dirs.ts'
+
+/** A long file is synced in parts, so that the journal of the target never waits behind much data. */
+const SYNC_BYTES = 16 << 20
+const TRUNCATION_POLL_US = 10_000
+
+/** A file of the source, or the part of it that the copy has. */
+interface FileState {
+  /** The segment whose records or index it holds. Compaction replaces a segment by another one with the same name. */
+  readonly segment: Segment | null
+  /** While this and the segment stay the same, the file only grows. */
+  readonly version: string
+  size: number
+}
+
+/**
+ * Copies the files of a log that is in use to another log directory. Each pass transfers what has changed since the previous one, so appends,
+ * truncation, retention and compaction need not know of it. The files are in `future-replicas/` until they are complete, and startup empties that.
+ */
+export class FileLogCopy implements LogCopy<PartitionLog> {
+  sizeBytes = 0
+  private readonly source: SegmentedLog
+  private readonly target: PartitionDirServices & { readonly dirs: PartitionDirs }
+  private readonly options: CopyOptions
+  private readonly dir: string
+  private readonly copied = new Map<string, FileState>()
+  private readonly resumeCompaction: () => void
+  private buffer = new Uint8Array(0)
+  private isPrepared = false
+  private isFinishing = false
+  private isRunning = false
+  private isClosed = false
+
+  constructor(source: SegmentedLog, target: FileLogCopy['target'], options: CopyOptions) {
+    this.source = source
+    this.target = target
+    this.options = options
+    this.dir = `${target.path}/${FUTURE_REPLICAS}/${randomHex(target.world)}`
+    // Compaction could rewrite segments faster than they are copied.
+    this.resumeCompaction = source.services.compactor.pause(source)
+  }
+
+  get missingBytes(): number {
+    return this.source.segments.reduce((sum, segment) => sum + segment.size - (this.validCopy(segment)?.size ?? 0), 0)
+  }
+
+  catchUp(done: Done<void>): void {
+    this.run([(ended) => this.prepare(ended), (ended) => this.pass(ended)], done)
+  }
+
+  finish(highWatermark: number, done: Done<PartitionLog>): void {
+    const { source, target, dir } = this
+    const { disk } = target.world
+    let copied: CopiedLog
+    let installed: PartitionLog = NO_LOG
+    this.isFinishing = true
+    const lastPass: Step = (ended) => {
+      // On a full disk the last appends are copied from memory, and the target rebuilds their index.
+      if (attempted(() => source.writer.writeOut()) === null) source.settle()
+      const segments = source.segments.slice()
+      const { topic, topicId, partition, logStart, endOffset, cleanedEnd, config } = source
+      copied = { dir, topic, topicId, partition, logStart, endOffset, cleanedEnd, config, highWatermark }
+      this.pass((error) => {
+        // A compaction or a deletion that began earlier may have ended meanwhile.
+        const isComplete =
+          segments.length === source.segments.length &&
+          source.segments.every((one, at) => one === segments[at] && this.validCopy(one)?.size === one.size)
+        if (error !== null || isComplete) ended(error)
+        else this.guarded(lastPass)(ended)
+      })
+    }
+    const writeEpochs: Step = (ended) =>
+      replaceSmallFile(disk, dir, LEADER_EPOCHS, encodeEpochs(source.epochs.withRecords(source.endOffset)))(ended)
+    const install: Step = (ended) =>
+      target.dirs.install(copied, (error, log) => {
+        installed = log
+        ended(error)
+      })
+    this.run([lastPass, writeEpochs, install], (error) => done(error, installed))
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.resumeCompaction()
+    if (!this.isRunning) this.target.remover.removeLater([this.dir], 0)
+  }
+
+  private run(steps: readonly Step[], done: Done<void>): void {
+    this.isRunning = true
+    inOrder(
+      steps.map((step) => this.guarded(step)),
+      (error) => {
+        this.isRunning = false
+        if (this.isClosed) this.close()
+        done(error)
+      },
+    )
+  }
+
+  private guarded(step: Step): Step {
+    const { source, target } = this
+    return (done) => {
+      if (this.isClosed || !source.isUsable)
+        return done(new IoError('ECLOSED', source.dir, 'the log is out of service'))
+      if (target.failed !== null) return done(target.failed)
+      if (target.space.full) return done(new IoError('ENOSPC', target.path, 'the disk is full'))
+      step(done)
+    }
+  }
+
+  private prepare(done: Done<void>): void {
+    if (this.isPrepared) return done(null)
+    const { target, dir, source } = this
+    const { disk } = target.world
+    const steps: readonly Step[] = [
+      (ended) => disk.mkdir(dir, ended),
+      replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId)),
+      // The partition may have been in this directory before. What the journal has of that log must not be replayed into the copy.
+      (ended) => (target.journal === null ? target.checkpoint(ended) : target.journal.checkpoint(ended)),
+    ]
+    inOrder(steps, (error) => {
+      this.isPrepared = error === null
+      done(error)
+    })
+  }
+
+  /** The other files follow the segments, because the purge mark must cover all that these lack. */
+  private pass(done: Done<void>): void {
+    const { source, target } = this
+    if (source.truncation.isUnfinished)
+      return void target.world.timers.after(TRUNCATION_POLL_US, () => this.guarded((ended) => this.pass(ended))(done))
+    const wanted = new Map<string, FileState>()
+    const copyAll = (files: Steps<readonly string[]>, ended: Done<void>): void =>
+      target.background.run(files, (names) =>
+        eachLimited(names, 1, (name, next) => this.copyFile(name, wanted.get(name) as FileState, next), ended),
+      )
+    const steps: readonly Step[] = [
+      (ended) => copyAll(this.changedSegments(wanted), ended),
+      (ended) =>
+        source.services.world.disk.list(source.dir, (error, entries) =>
+          error === null ? copyAll(this.changedOthers(entries, wanted), ended) : ended(error),
+        ),
+      (ended) =>
+        eachLimited(
+          [...this.copied.keys()].filter((name) => !wanted.has(name)),
+          1,
+          (name, next) => this.remove(name, next),
+          ended,
+        ),
+    ]
+    inOrder(steps, done)
+  }
+
+  /** Adds the log files to `wanted`, and returns the names of those that the copy does not have in full. */
+  private *changedSegments(wanted: Map<string, FileState>): Steps<string[]> {
+    const changed: string[] = []
+    for (const segment of this.source.segments.slice()) {
+      const name = segmentFileName(segment.baseOffset, 'log')
+      wanted.set(name, segmentState(segment))
+      if (this.validCopy(segment)?.size !== segment.size) changed.push(name)
+      yield
+    }
+    return changed
+  }
+
+  /** The same for indexes, producer state and the purge mark. */
+  private *changedOthers(entries: readonly DirEntry[], wanted: Map<string, FileState>): Steps<string[]> {
+    const changed: string[] = []
+    for (const { name, size, modifiedMs } of entries) {
+      yield
+      const stem = /^(\d{20})\.(?:time)?index$/.exec(name)?.[1]
+      const segment = wanted.get(`${stem}.log`)?.segment ?? null
+      const isIndex = segment !== null && !segment.index.isOutdated && segment.delayedBytes === 0
+      const isRewritten = name === PURGE_MARK || name === EARLIER_PRODUCERS
+      if (!isIndex && !isRewritten && snapshotOfName(name) === null) continue
+      if (!this.isFinishing && (isRewritten || segment === this.source.active)) continue
+      const state = {
+        segment,
+        size,
+        version: `${segment?.truncations ?? this.source.generation}/${size}/${modifiedMs}`,
+      }
+      wanted.set(name, state)
+      const old = this.copied.get(name)
+      if (isRewritten || !isPrefix(old, state) || old.size !== size) changed.push(name)
+    }
+    return changed
+  }
+
+  private validCopy(segment: Segment): FileState | null {
+    const copy = this.copied.get(segmentFileName(segment.baseOffset, 'log'))
+    return isPrefix(copy, segmentState(segment)) ? copy : null
+  }
+
+  private remove(name: string, done: Done<void>): void {
+    const old = this.copied.get(name)
+    if (old === undefined) return done(null)
+    this.target.world.disk.remove(`${this.dir}/${name}`, (error) => {
+      if (error !== null && error.code !== 'ENOENT') return done(error)
+      if (holdsRecords(name)) this.sizeBytes -= old.size
+      this.copied.delete(name)
+      done(null)
+    })
+  }
+
+  private copyFile(name: string, wanted: FileState, done: Done<void>): void {
+    const { source, target } = this
+    const records = holdsRecords(name) ? wanted.segment : null
+    const old = this.copied.get(name)
+    const copy = records !== null && isPrefix(old, wanted) ? old : { ...wanted, size: 0 }
+    const append = (from: File, ended: Done<void>): void => {
+      this.copied.set(name, copy)
+      const end = records === null ? from.size : wanted.size
+      withOpenFile(
+        (opened) => target.world.disk.open(`${this.dir}/${name}`, 'append', opened),
+        (to, written) => this.transfer({ from, to, copy, end, records }, written),
+        ended,
+      )
+    }
+    const path = records?.logPath ?? `${source.dir}/${name}`
+    const steps: readonly Step[] = [
+      (ended) => (copy === old ? ended(null) : this.remove(name, ended)),
+      (ended) => withOpenFile((opened) => source.services.world.disk.open(path, 'read', opened), append, ended),
+    ]
+    this.guarded((ended) => inOrder(steps, ended))((error) => {
+      // The next pass sees what has replaced the file.
+      const mayBeGone = records === null || records.removed || records.logPath !== path
+      done(error?.code === 'ENOENT' && error.path === path && mayBeGone ? null : error)
+    })
+  }
+
+  /** Appends to `to` until it has `end` bytes, and syncs it. */
+  private transfer(transfer: Transfer, done: Done<void>): void {
+    const { to, copy, end, records } = transfer
+    const isObsolete = (): boolean => records !== null && (records.removed || !isPrefix(copy, segmentState(records)))
+    if (copy.size >= end || isObsolete()) return this.sync(to, done)
+    const next: Done<void> = (error) => (error === null ? this.transfer(transfer, done) : done(error))
+    const copyChunk =
+      (maxBytes: number): Step =>
+      (ended) =>
+        this.read(transfer, Math.min(maxBytes, end - copy.size), (error, bytes) => {
+          if (isObsolete()) return ended(null)
+          if (error !== null) return ended(error)
+          if (bytes.length === 0)
+            return ended(
+              new IoError(records === null ? 'EAGAIN' : 'EIO', transfer.from.path, 'the file is shorter than expected'),
+            )
+          const rejected = attempted(() => to.appendNow([bytes]))
+          if (rejected !== null) return ended(rejected)
+          copy.size += bytes.length
+          this.target.space.wrote(bytes.length)
+          if (records !== null) this.sizeBytes += bytes.length
+          if (copy.size % SYNC_BYTES < bytes.length) this.sync(to, ended)
+          else ended(null)
+        })
+    this.options.acquire(end - copy.size, (maxBytes) => this.guarded(copyChunk(maxBytes))(next))
+  }
+
+  /** A failed sync is final, whatever its reason: it must not look like a shortage, after which the pass is repeated. */
+  private sync(file: File, done: Done<void>): void {
+    file.sync((error) =>
+      done(error === null || error.code === 'ENOSPC' ? error : new IoError('EIO', file.path, 'the sync failed', error)),
+    )
+  }
+
+  private read({ from, copy, records }: Transfer, maxBytes: number, done: Done<Uint8Array>): void {
+    const inFile = records === null ? Infinity : records.size - records.delayedBytes - copy.size
+    if (inFile <= 0) return done(null, Buffer.concat(this.source.delayed).subarray(-inFile, maxBytes - inFile))
+    if (this.buffer.length < maxBytes) this.buffer = new Uint8Array(maxBytes)
+    const into = this.buffer.subarray(0, Math.min(maxBytes, inFile))
+    from.read(copy.size, into, (error, count) => done(error, into.subarray(0, count)))
+  }
+}
+
+interface Transfer {
+  readonly from: File
+  readonly to: File
+  readonly copy: FileState
+  readonly end: number
+  /** The segment if this is its log file, else null. */
+  readonly records: Segment | null
+}
+
+function segmentState(segment: Segment): FileState {
+  return { segment, version: String(segment.truncations), size: segment.size }
+}
+
+function isPrefix(copy: FileState | undefined, file: FileState): copy is FileState {
+  return copy?.segment === file.segment && copy.version === file.version
+}
+
+function holdsRecords(name: string): boolean {
+  return name.endsWith('.log')
+}
+
+function withOpenFile(
+  open: (opened: Done<File>) => void,
+  use: (file: File, ended: Done<void>) => void,
+  done: Done<void>,
+): void {
+  open((unopened, file) => (unopened === null ? use(file, (error) => file.close(() => done(error))) : done(unopened)))
+}

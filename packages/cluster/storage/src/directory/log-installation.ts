@@ -1,0 +1,65 @@
+import { baseName, type Done, IoError, replaceSmallFile } from '@millrace/base'
+import { dirName, FUTURE_REPLICAS, partitionOfMarkedDir, TOPIC_NAME } from '../disk/file-names.ts'
+import { inOrder, type Step } from '../disk/flow.ts'
+import { SegmentedLog } from '../log/partition-log.ts'
+import { ProducerSnapshots } from '../log/producer-snapshots.ts'
+import { type CreationServices, NO_LOG } from './log-creation.ts'
+import { openPartitionDir } from './log-opening.ts'
+
+/** The complete and synced copy of a log in `future-replicas/`, with what the checkpoints would say about it. */
+export type CopiedLog = Pick<
+  SegmentedLog,
+  'dir' | 'topic' | 'topicId' | 'partition' | 'config' | 'logStart' | 'endOffset' | 'highWatermark' | 'cleanedEnd'
+>
+
+/** Replaces the empty partition directory `dir` by the copy, in one rename, and opens it like a log that was closed cleanly. */
+// oxlint-disable-next-line max-params -- a log directory, the copy, its new name and a callback.
+export function installCopy(services: CreationServices, copy: CopiedLog, dir: string, done: Done<SegmentedLog>): void {
+  const { disk } = services.world
+  const isShortened = partitionOfMarkedDir(baseName(dir))?.isShortened === true
+  const syncCopies: Step = (ended) => disk.syncDir(`${services.path}/${FUTURE_REPLICAS}`, ended)
+  const steps: readonly Step[] = [
+    ...(isShortened ? [replaceSmallFile(disk, copy.dir, TOPIC_NAME, new TextEncoder().encode(copy.topic))] : []),
+    // A power failure can undo the rename of a name that is not on disk.
+    syncCopies,
+    (ended) => disk.remove(dir, ended),
+    (ended) => disk.rename(copy.dir, dir, ended),
+    (ended) => disk.syncDir(services.path, ended),
+    syncCopies,
+  ]
+  inOrder(steps, (error) => (error === null ? openCopy(services, { ...copy, dir }, done) : done(error, NO_LOG)))
+}
+
+function openCopy(services: CreationServices, copy: CopiedLog, done: Done<SegmentedLog>): void {
+  const { world, files, remover, background, flushMode, observe } = services
+  const { dir, topic, partition, endOffset } = copy
+  const name = dirName(topic, partition)
+  const checkpoints = {
+    recoveryPoints: new Map([[name, endOffset]]),
+    highWatermarks: new Map([[name, copy.highWatermark]]),
+    logStarts: new Map([[name, copy.logStart]]),
+    cleanedEnds: new Map([[name, copy.cleanedEnd]]),
+    sizes: new Map<string, number>(),
+  }
+  const request = { world, files, remover, background, flushMode, dir, name, topic, partition, checkpoints }
+  const closedCleanly = { clean: true, wasSynced: true, settled: null, changes: () => null }
+  const beforeRecovery: Step = (ended) => ended(null)
+  const invalid = (reason: string): IoError => new IoError('ECLOSED', dir, `the copy cannot be used: ${reason}`)
+  openPartitionDir(
+    { ...request, ...closedCleanly, beforeRecovery, known: () => true, topicOf: () => topic },
+    (error, opened) => {
+      if (error !== null || opened.kind !== 'log') return done(error ?? invalid('it is not a log'), NO_LOG)
+      const log = new SegmentedLog(services, opened.state, copy.config)
+      log.settledEnd = endOffset
+      const restored: Done<void> = (unread) => {
+        const problem = log.quarantined ?? (log.endOffset === endOffset ? null : `it ends at offset ${log.endOffset}`)
+        const rejected = unread ?? (problem === null ? null : invalid(problem))
+        if (rejected !== null) log.release()
+        done(rejected, log)
+      }
+      if (observe === null || log.quarantined !== null) return restored(null)
+      log.snapshots = new ProducerSnapshots(log, observe(), opened.listing)
+      log.snapshots.open(opened.listing.snapshots, endOffset, restored)
+    },
+  )
+}

@@ -1,0 +1,19 @@
+import { parseList } from './value-rules.ts'
+
+/** The broker setting that closes log directories to new replicas (KIP-1066). */
+export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
+
+/** The path without repeated and trailing slashes, as a node names its directories. */
+export function directoryPath(text: string): string {
+  return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
+}
+
+/** Whether a value of `cordoned.log.dirs` covers the log directory with this path. */
+export function cordonsPath(value: string, path: string): boolean {
+  return parseList(value).some((item) => item === '*' || directoryPath(item) === path)
+}
+
+/** The items in a value of `cordoned.log.dirs` that name none of these log directories. */
+export function unknownCordons(value: string, paths: readonly string[]): readonly string[] {
+  return parseList(value).filter((item) => item !== '*' && !paths.includes(directoryPath(item)))
+}

@@ -1,0 +1,216 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { countOf, ErrorCode, MillraceError, sizeText } from '@millrace/base'
+import type { Client, LogDir, LogDirMove, TopicPartition } from '@millrace/client'
+
+const CORDON = 'cordoned.log.dirs'
+const POLL_INTERVAL_MS = 250
+/** How long a broker may be unreachable, as in a restart. It continues its moves by itself. */
+const UNREACHABLE_TIMEOUT_MS = 300_000
+const CORDON_TIMEOUT_MS = 30_000
+
+/** A replica that moves to `path`, another log directory of its broker. */
+export interface DiskMove extends LogDirMove {
+  readonly from: string
+  readonly bytes: number
+}
+
+/** The state of some moves. */
+export interface DiskMoveProgress {
+  readonly replicas: number
+  readonly movedReplicas: number
+  readonly bytes: number
+  readonly copiedBytes: number
+  readonly isBrokerReachable: boolean
+}
+
+/** The log directories of one broker. It needs Describe and Alter on the cluster; cordons need AlterConfigs. */
+export class BrokerDisks {
+  private readonly admin: Client['admin']
+  private readonly broker: number
+
+  constructor({ admin }: Client, broker: number) {
+    this.admin = admin
+    this.broker = broker
+  }
+
+  describe(): Promise<readonly LogDir[]> {
+    return this.admin.logDirs.describe([this.broker])
+  }
+
+  /** Closes a directory to new replicas, or opens it. Resolves when the broker shows the change. Other cordons stay, also those of its file. */
+  async setCordon(path: string, { cordoned }: { readonly cordoned: boolean }): Promise<void> {
+    const deadline = performance.now() + CORDON_TIMEOUT_MS
+    for (
+      let disks = await this.describe();
+      findDisk(disks, path).cordoned !== cordoned;
+      disks = await this.describe()
+    ) {
+      if (performance.now() > deadline)
+        throw refusal(`Broker ${this.broker} has not applied ${CORDON}.`, 'Check it with: millrace doctor')
+      const changed = findDisk(disks, path)
+      const paths = disks.filter((disk) => (disk === changed ? cordoned : disk.cordoned)).map((disk) => disk.path)
+      await this.admin.configs.alter([
+        { type: 'broker', name: String(this.broker), changes: { [CORDON]: paths.join() } },
+      ])
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+
+  /** Starts the moves and waits for them. Rejects unless each replica is in its target afterwards, or has left the broker. */
+  async move(moves: readonly DiskMove[], report: (progress: DiskMoveProgress) => void): Promise<void> {
+    await this.admin.logDirs.move(moves)
+    const bytes = moves.reduce((sum, move) => sum + move.bytes, 0)
+    let progress = { replicas: moves.length, movedReplicas: 0, bytes, copiedBytes: 0, isBrokerReachable: true }
+    for (;;) {
+      const disks = await this.awaitBroker(() => report({ ...progress, isBrokerReachable: false }))
+      const [current, future] = [locate(disks, 'current'), locate(disks, 'future')]
+      const open = moves.filter((move) => future.has(key(move)))
+      const missingBytes = open.reduce(
+        (sum, move) => sum + Math.max(0, move.bytes - (future.get(key(move))?.bytes ?? 0)),
+        0,
+      )
+      if (open.length === 0) this.verify(moves, disks, current)
+      progress = { ...progress, movedReplicas: moves.length - open.length, copiedBytes: bytes - missingBytes }
+      report(progress)
+      if (open.length === 0) return
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+
+  /** Cordons a directory and moves replicas until the broker lists none there. Returns the moves. */
+  async drain(path: string, report: (progress: DiskMoveProgress) => void): Promise<readonly DiskMove[]> {
+    planDiskDrain(await this.describe(), path)
+    await this.setCordon(path, { cordoned: true })
+    let moved: readonly DiskMove[] = []
+    for (;;) {
+      const disks = await this.awaitBroker(() => {})
+      const moves = planDiskDrain(disks, path)
+      if (findDisk(disks, path).replicas.length === 0) return moved
+      // What is left are copies on their way here, which the broker gives up.
+      await (moves.length === 0 ? sleep(POLL_INTERVAL_MS) : this.move(moves, report))
+      moved = moved.concat(moves)
+    }
+  }
+
+  /** Cancels the moves out of a directory, and returns their number. */
+  async cancelMovesFrom(path: string): Promise<number> {
+    const disks = await this.describe()
+    const [disk, future] = [findDisk(disks, path), locate(disks, 'future')]
+    const leaving = disk.replicas.filter((replica) => !replica.moving && future.has(key(replica)))
+    if (leaving.length > 0)
+      await this.admin.logDirs.move(leaving.map((replica) => ({ ...replica, broker: this.broker, path: disk.path })))
+    return leaving.length
+  }
+
+  private verify(moves: readonly DiskMove[], disks: readonly LogDir[], current: Locations): void {
+    for (const path of new Set(moves.flatMap(({ from, path }) => [from, path]))) requireOnline(findDisk(disks, path))
+    const failed = moves.filter((move) => (current.get(key(move))?.path ?? move.path) !== move.path)
+    if (failed.length === 0) return
+    throw refusal(
+      `${countOf(failed.length, 'replica')} did not reach the target directory, such as ${key(failed[0] as DiskMove)}.`,
+      `The move was cancelled, or the target is full or cordoned. See the log of broker ${this.broker}, and run the command again.`,
+    )
+  }
+
+  /** A stalled directory lists no replicas, so it is waited for, too. */
+  private async awaitBroker(waiting: () => void): Promise<readonly LogDir[]> {
+    const deadline = performance.now() + UNREACHABLE_TIMEOUT_MS
+    for (;;) {
+      try {
+        const disks = await this.describe()
+        if (performance.now() > deadline || disks.every(({ error }) => error?.code !== ErrorCode.REQUEST_TIMED_OUT))
+          return disks
+      } catch (error) {
+        if (performance.now() > deadline) throw error
+      }
+      waiting()
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+}
+
+/** The log directory with this path. Throws if the broker has none. */
+export function findDisk(disks: readonly LogDir[], path: string): LogDir {
+  const disk = disks.find((one) => one.path === path.replace(/(.)\/+$/, '$1'))
+  if (disk !== undefined) return disk
+  throw refusal(
+    `Broker ${disks[0]?.broker} has no log directory ${path}.`,
+    `It has ${disks.map((one) => one.path).join(', ')}.`,
+  )
+}
+
+/** The move of one replica. Throws the reason if the broker would refuse it. */
+export function planDiskMove(disks: readonly LogDir[], { topic, partition }: TopicPartition, path: string): DiskMove {
+  const target = requireOnline(findDisk(disks, path))
+  const { broker } = target
+  const current = locate(disks, 'current').get(key({ topic, partition }))
+  if (current === undefined)
+    throw refusal(
+      `Broker ${broker} has no replica of ${topic}-${partition} in an online log directory.`,
+      `See its replicas with: millrace disk list ${broker} --replicas`,
+    )
+  if (current.path !== target.path && target.cordoned)
+    throw refusal(
+      `${target.path} of broker ${broker} is cordoned.`,
+      `Open it with: millrace disk uncordon ${broker} ${target.path}`,
+    )
+  return { broker, topic, partition, from: current.path, path: target.path, bytes: current.bytes }
+}
+
+/** The moves that empty a directory: the largest replica first, each to the disk with the most space per replica. A running move keeps its target. */
+export function planDiskDrain(disks: readonly LogDir[], path: string): readonly DiskMove[] {
+  const source = requireOnline(findDisk(disks, path))
+  const { broker } = source
+  const future = locate(disks, 'future')
+  const targets = disks
+    .filter((disk) => disk !== source && disk.error === null && !disk.cordoned)
+    .map((disk) => ({
+      path: disk.path,
+      freeBytes: disk.usableBytes ?? Number.MAX_SAFE_INTEGER,
+      replicas: disk.replicas.length,
+    }))
+  const fix = `Add or uncordon a disk, or move partitions to other brokers with: millrace cluster drain ${broker}`
+  if (targets.length === 0) throw refusal(`Broker ${broker} has no other log directory that takes replicas.`, fix)
+  const replicas = source.replicas.filter(({ moving }) => !moving).sort((a, b) => b.bytes - a.bytes)
+  return replicas.map(({ topic, partition, bytes }) => {
+    const copy = future.get(key({ topic, partition }))
+    targets.sort((a, b) => b.freeBytes / (b.replicas + 1) - a.freeBytes / (a.replicas + 1))
+    const target = targets.find((one) => one.path === copy?.path) ?? targets.find(({ freeBytes }) => freeBytes > bytes)
+    if (target === undefined)
+      throw refusal(
+        `No other log directory of broker ${broker} has space for ${topic}-${partition} (${sizeText(bytes)}).`,
+        fix,
+      )
+    target.freeBytes -= bytes - (copy?.path === target.path ? copy.bytes : 0)
+    target.replicas++
+    return { broker, topic, partition, from: source.path, path: target.path, bytes }
+  })
+}
+
+type Locations = ReadonlyMap<string, { readonly path: string; readonly bytes: number }>
+
+function locate(disks: readonly LogDir[], kind: 'current' | 'future'): Locations {
+  return new Map(
+    disks.flatMap(({ path, replicas }) =>
+      replicas
+        .filter(({ moving }) => moving === (kind === 'future'))
+        .map((one) => [key(one), { path, bytes: one.bytes }] as const),
+    ),
+  )
+}
+
+function key({ topic, partition }: TopicPartition): string {
+  return `${topic}-${partition}`
+}
+
+function requireOnline(disk: LogDir): LogDir {
+  if (disk.error === null) return disk
+  throw refusal(
+    `${disk.path} of broker ${disk.broker} is offline or does not respond, so its replicas are unknown.`,
+    'Check it with: millrace doctor',
+  )
+}
+
+function refusal(message: string, fix: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', message, { fix })
+}
