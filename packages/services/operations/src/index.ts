@@ -2,7 +2,7 @@ export { BrokerDisks, type DiskMove, type DiskMoveProgress, findDisk, planDiskDr
 export { type AdminClient, type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
 export { cordon, cordonStates, uncordon } from './cordon.ts'
-export { drainOf, rejectHidden, rejectStuck } from './drain.ts'
+export { drainOf, drainWarnings, rejectHidden, rejectStuck } from './drain.ts'
 export { checkEmpty, emptyBroker } from './empty-broker.ts'
 export {
   type BrokerLoad,

@@ -1,6 +1,7 @@
 import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, inject, it } from 'vitest'
 import type { PlannedBroker, PlannedPartition } from '../src/layout.ts'
+import { drainWarnings } from '../src/drain.ts'
 import { groupsOf } from '../src/groups.ts'
 import { type Plan, planBalance, planDrain } from '../src/plan.ts'
 
@@ -169,6 +170,14 @@ describe('a balance plan for', () => {
 })
 
 describe('a drain plan', () => {
+  it('has a warning if it takes the last broker of a rack', () => {
+    const brokers = ['a', 'a', 'b'].map((rack, id) => ({ ...broker(id, rack), host: 'h', port: 1, fenced: false }))
+    const warnings = (id: number) =>
+      drainWarnings({ brokers, logDirs: [] }, id, planDrain(id, brokers, topic([[0, 2]])))
+    expect(warnings(0)).toEqual([])
+    expect(warnings(2)).toEqual([expect.stringContaining('1 partition will have more replicas in one rack')])
+  })
+
   it('replaces another stopped broker only if the drained one is stopped, too', () => {
     const brokers = [1, 2, 3, 4, 5].map((id) => ({ ...broker(id), isRunning: id <= 3 }))
     expect(

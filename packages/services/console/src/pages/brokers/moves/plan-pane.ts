@@ -1,5 +1,5 @@
 import { countOf, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
-import type { BrokerLoad, PlannedMove } from '@millrace/operations'
+import { type BrokerLoad, drainWarnings, type PlannedMove } from '@millrace/operations'
 import { addressOf, type PageRequest } from '../../page.ts'
 import type { MadePlan, Planning, Purpose } from './plans.ts'
 
@@ -34,8 +34,10 @@ function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Mar
   if (made.plan.moves.length === 0 && purpose.kind === 'balance')
     return html`<p>Nothing to reassign: replicas, leaders and data are balanced.</p>
       <p class="bar foot">${close}</p>`
+  const warnings = purpose.kind === 'drain' ? drainWarnings(made.view, purpose.broker, made.plan) : []
   return html`<p>${effectOf(made, limitIn(request.query))}</p>
-    ${loadTable(made)} ${movesTable(made.plan.moves)} ${formOf(made, request)}`
+    ${warnings.map((text) => html`<p class="note">${text}</p>`)} ${loadTable(made)} ${movesTable(made.plan.moves)}
+    ${formOf(made, request)}`
 }
 
 /** The summary: how many partitions and bytes are copied, and how long that takes. */
