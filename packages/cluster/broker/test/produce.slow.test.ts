@@ -210,7 +210,7 @@ describe('a produce that waits for the watermark', () => {
 
 describe('a disk', () => {
   it('that is full makes writes fail with KAFKA_STORAGE_ERROR until there is room', async () => {
-    await using cluster = await Cluster.started('disk-full', 1)
+    await using cluster = await Cluster.started('disk-full', 1, { flushMode: 'pagecache' })
     await cluster.topic('t', [1], { 'retention.ms': '-1' })
     const leader = cluster.leader('t')
     expect((await leader.produce('t', ['a'])).error).toBe(NONE)

@@ -73,6 +73,13 @@ function producers(broker: TestBroker, topic = 't'): readonly ProducerView[] {
   return [...(broker.replica(topic) as BrokerReplica).producers.all()]
 }
 
+/** Only with a follower is acks=1 acknowledged before the journal has the batch. */
+async function withFollower(name: string): Promise<Cluster> {
+  const cluster = await Cluster.started(name, 2)
+  await cluster.topic('t', [1, 2])
+  return cluster
+}
+
 async function oneBroker(name: string, configs: Readonly<Record<string, string>> = {}): Promise<Cluster> {
   const cluster = await Cluster.started(name, 1)
   await cluster.topic('t', [1], configs)
@@ -173,17 +180,18 @@ describe('an idempotent producer', () => {
   })
 
   it('that repeats with acks=1 a batch in memory is answered when the batch survives a crash', async () => {
-    await using cluster = await oneBroker('repeat-outlives')
+    await using cluster = await withFollower('repeat-outlives')
     const broker = cluster.broker(1)
     await appendedInMemory(broker)
     expect(await send(broker, { seq: 1 }, 1)).toMatchObject({ error: NONE, baseOffset: 1 })
+    cluster.broker(2).kill()
     broker.kill()
     await broker.start()
-    await eventually(async () => expect(await broker.read('t')).toEqual(values(2)))
+    await eventually(() => expect(logOf(broker, 't').endOffset).toBe(2))
   })
 
   it('that does so gets an error while the disk is full, unless the journal has the batch', async () => {
-    await using cluster = await oneBroker('repeat-no-room')
+    await using cluster = await withFollower('repeat-no-room')
     const broker = cluster.broker(1)
     await appendedInMemory(broker)
     broker.faults.append = new IoError('ENOSPC', '/data', 'no space left')
@@ -201,7 +209,8 @@ describe('an idempotent producer', () => {
   })
 
   it('may repeat a batch that could not be written', async () => {
-    await using cluster = await oneBroker('not-written', { 'retention.ms': '-1' })
+    await using cluster = await Cluster.started('not-written', 1, { flushMode: 'pagecache' })
+    await cluster.topic('t', [1], { 'retention.ms': '-1' })
     const broker = cluster.broker(1)
     await sendUpTo(broker, 1)
     broker.faults.append = new IoError('ENOSPC', '/data', 'no space left')

@@ -142,7 +142,7 @@ describe('a consumer that asks the leader', () => {
     broker.faults.held = []
     const replica = broker.replica('t')
     replica.append(batchOf(['c'], 5_000), 0, () => {})
-    await eventually(() => expect(replica.log.endOffset).toBe(3))
+    await eventually(() => expect(replica.copied.endOffset).toBe(3))
     expect(await hit((done) => replica.offsetForTimestamp(2_000, ANY_EPOCH, done))).toMatchObject([
       NONE,
       { offset: 1, timestamp: 3_000 },

@@ -67,7 +67,8 @@ describe('the requests of a connection', () => {
 
 describe('the memory of a listener', () => {
   test('has 256 MiB for requests: then only small ones are read', () => {
-    const { world, connect, listener } = harness()
+    const { world, broker, connect, listener } = harness()
+    broker.topic('t')
     const { requestBudget } = listener as ServingListener
     const isRead = (used: number): boolean => {
       requestBudget.charge(used)
