@@ -10,7 +10,7 @@ import { json } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { FIRST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
+import { FIRST_RELEASE, LAST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
 import {
   AFTER,
   BEFORE,
@@ -107,7 +107,10 @@ function logTo(lines: string[]): Logger {
 }
 
 // The first release has no streams.
-describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams of release %s', async (release) => {
+/** The first release has no streams, and the manual of the last one has other examples than those that run here. */
+const tested = releases.filter((release) => release !== FIRST_RELEASE && release !== LAST_RELEASE)
+
+describe.each(tested)('streams of release %s', async (release) => {
   const checkout = await releasedCheckout(release)
   const pathOf = (path: string): string => join(checkout, releasedPath(release, path))
   // Inside of this package, so that imports find the present version.

@@ -11,7 +11,7 @@ export const FIRST_RELEASE = '95b6782'
 /** The release from which the shop's cluster is upgraded. */
 export const LAST_RELEASE = '3bae461c'
 /** The commits whose clients, programs and data must work with every later version. */
-const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3'] as const
+const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3', LAST_RELEASE] as const
 
 const root = join(import.meta.dirname, '../../../..')
 
