@@ -233,6 +233,7 @@ describe('a broker with two directories', () => {
 
   it('reports a replica whose folder was moved to the directory that fails, and again if that came too late', async () => {
     await using cluster = new Cluster('dir-moved', 2)
+    cluster.controller.assignsDirectories = false
     const broker = cluster.broker(1)
     const logDirs = [
       { path: '/data', directoryId: broker.directoryId },

@@ -54,6 +54,8 @@ export class FakeController {
   holdsMetadata = false
   /** Ignores reports of quarantined replicas. */
   deaf = false
+  /** False for a controller of an earlier release. */
+  assignsDirectories = true
   /** Begins no leader epoch for a quarantined follower, like earlier releases. */
   keepsAcks = false
   /** Refuses registrations with this error. */
@@ -302,7 +304,8 @@ export class FakeController {
       fullDirectories,
     })
     this.decide({ kind: 'stampDirectories', brokerId, brokerEpoch, stamps: frame.stamps })
-    if (frame.disks !== null && !this.deaf) this.decide({ ...frame.disks, kind: 'reportDisks', brokerId, brokerEpoch })
+    if (frame.disks !== null && this.assignsDirectories && !this.deaf)
+      this.decide({ ...frame.disks, kind: 'reportDisks', brokerId, brokerEpoch })
     if (frame.missingAtLeaders.length > 0)
       this.decide({ kind: 'replaceLeaders', brokerId, brokerEpoch, missing: frame.missingAtLeaders })
     const leads = [...this.image.partitionsOf(brokerId)].some(({ leader }) => leader === brokerId)
@@ -313,7 +316,7 @@ export class FakeController {
     const clocks = this.clocks?.report(this.image) ?? null
     this.send(session, {
       kind: 'heartbeatReply',
-      assignsDirectories: true,
+      assignsDirectories: this.assignsDirectories,
       ...reply,
       clocks,
       controllers: this.controllers,

@@ -38,7 +38,7 @@ export class DiskMoves implements LogDirMoves {
   private readonly moveDeps: ReplicaMoveDeps
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
-  /** Replicas whose log an operator has put into another directory than the assigned one. The metadata is corrected before they move. */
+  /** Replicas outside their assigned directory: an operator has moved the log, or it remains from an earlier assignment to this broker. */
   private readonly corrections = new Set<ReplicaSlot>()
   private readonly retryAtUs = new WeakMap<WantedMove, number>()
   private readonly absentSinceUs = new WeakMap<WantedMove, number>()
@@ -67,6 +67,9 @@ export class DiskMoves implements LogDirMoves {
   /** What the next heartbeat asks of the controller. */
   get assignments(): readonly DirectoryAssignment[] {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
+    const { membership, config } = this.deps
+    // A replica must not escape the doubt about a directory that was restored from a backup.
+    if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image
       if (!this.isMisplaced(slot)) this.corrections.delete(slot)
@@ -132,13 +135,11 @@ export class DiskMoves implements LogDirMoves {
   }
 
   private tick(): void {
-    const { world, membership, replicaSet, moveList, slots, directories, config } = this.deps
+    const { world, membership, replicaSet, moveList, slots } = this.deps
     this.timer = world.timers.after(TICK_US, () => this.tick())
     if (!membership.serving() || replicaSet.isFollowing) return
     for (const wanted of moveList.all()) this.advance(wanted)
-    // A disk that is about to be removed must not be the assigned one of any replica.
-    if (directories.usable.some((directory) => isLogDirCordoned(membership.image, config.nodeId, directory)))
-      for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
+    for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
     if (moveList.size > 0 && this.futureReplicas().length > 0) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)
@@ -151,7 +152,6 @@ export class DiskMoves implements LogDirMoves {
     if (slot === undefined) return this.awaitArrival(wanted)
     const move = this.running.get(slot)
     const target = this.findTarget(wanted)
-    if (move === undefined && this.isMisplaced(slot)) return void this.corrections.add(slot)
     if (target !== undefined && slot.found?.directory === target)
       return move === undefined ? moveList.delete(wanted) : undefined
     const reason = this.findObstacle(wanted, slot, target)

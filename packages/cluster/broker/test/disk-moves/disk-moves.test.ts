@@ -178,3 +178,48 @@ it('refuses unknown and cordoned directories, and unknown partitions', async () 
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ])
 })
+
+it('a replica keeps serving until the controllers can commit its move', async () => {
+  const { cluster, move, settled, write, futures } = await started('upgrade')
+  cluster.controller.assignsDirectories = false
+  await cluster.pass(3_000)
+  await move('/more')
+  await cluster.pass(3_000)
+  await write(1)
+  expect(futures()).toHaveLength(1)
+  cluster.controller.assignsDirectories = true
+  expect(await settled()).toEqual(['/more'])
+})
+
+it('the assignment is corrected if the log is in another directory', async () => {
+  const { cluster, settled } = await started('misplaced')
+  const { topicId, leaderEpoch } = cluster.controller.partition('t')
+  const assignments = [{ topicId, partition: 0, leaderEpoch, directoryId: MORE.directoryId }]
+  const { brokerEpoch } = cluster.broker(1).status()
+  cluster.controller.decide({ kind: 'reportDisks', brokerId: 1, brokerEpoch, logDirs: [], assignments })
+  await cluster.pass(3_000)
+  expect(await settled()).toEqual(['/data'])
+})
+
+it('replicas that have moved at the same time survive a power failure', async () => {
+  const { cluster, settled } = await started('parallel')
+  const partitions = Array.from({ length: 24 }, (_, at) => at)
+  await cluster.topic(
+    'u',
+    partitions.map(() => [1]),
+  )
+  for (const partition of partitions) await cluster.produce(1, 'u', partition)
+  for (const path of ['/more', '/data', '/more']) {
+    const targets = partitions.map((partition) => ({ topic: 'u', partition, path }))
+    await cluster.answer((done) => cluster.broker(1).context.logDirMoves.alter(targets, done))
+    await settled()
+    cluster.kill(1)
+    cluster.hardware(1).storage.powerCut()
+    cluster.start(1)
+    await settled()
+    const replicas = partitions.map((partition) => cluster.named(1, 'u', partition))
+    expect(replicas.map(({ directory, log }) => [directory.path, log.endOffset])).toEqual(
+      partitions.map(() => [path, 1]),
+    )
+  }
+})

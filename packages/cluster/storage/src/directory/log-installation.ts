@@ -23,6 +23,8 @@ export function installCopy(services: CreationServices, copy: CopiedLog, dir: st
     // A power failure can undo the rename of a name that is not on disk.
     syncCopies,
     (ended) => disk.remove(dir, ended),
+    // Another move may sync the rename through `future-replicas/`. The removal of the same name must not reach the disk after it.
+    (ended) => disk.syncDir(services.path, ended),
     (ended) => disk.rename(copy.dir, dir, ended),
     (ended) => disk.syncDir(services.path, ended),
     syncCopies,

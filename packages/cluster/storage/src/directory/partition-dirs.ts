@@ -3,6 +3,7 @@ import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedDirName, dirName, STRAY, strayDirName } from '../disk/file-names.ts'
 import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
+import { hasMaxLag } from '../compaction/choice.ts'
 import { PartitionDirClaims, randomHex } from './dir-claims.ts'
 import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
 import { type CopiedLog, installCopy } from './log-installation.ts'
@@ -141,6 +142,8 @@ export class PartitionDirs {
     const { directory } = this
     const { world, space, remover, path } = directory
     const own = this.retire(log)
+    // If the log has moved, its compactions no longer erase what this journal has of it.
+    if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
       const rejected = attempted(() => space.withReserve(() => world.disk.renameNow(own.dir, target)))
