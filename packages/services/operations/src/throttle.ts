@@ -125,9 +125,7 @@ async function updateLists(
     const resources = topics.slice(at, at + TOPICS_AT_ONCE).map((name) => ({ type: 'topic', name }) as const)
     const described = await admin.configs
       .describe(resources, { ...LONG_TIMEOUT, documentation: false })
-      .catch(
-        ignoring<readonly ConfigEntry[]>(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
-      )
+      .catch(ignoring(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     const changed = resources.flatMap((resource, index) => {
       const changes = [LEADERS, FOLLOWERS].flatMap((name) => {
         const value = described[index]?.find((entry) => entry.name === name)?.value ?? ''
@@ -142,13 +140,13 @@ async function updateLists(
 }
 
 /** Turns a `BatchError` into its results, with null for the items that failed with one of these codes. Throws any other error. */
-function ignoring<T>(...codes: readonly number[]): (error: unknown) => readonly (T | null)[] {
+function ignoring(...codes: readonly number[]): (error: unknown) => readonly (readonly ConfigEntry[] | null)[] {
   return (error) => {
     if (!(error instanceof BatchError)) throw error
     return error.outcomes.map((outcome: unknown) => {
       if (outcome instanceof KafkaError && codes.includes(outcome.code)) return null
       if (outcome instanceof Error) throw outcome
-      return outcome as T
+      return outcome as readonly ConfigEntry[]
     })
   }
 }

@@ -73,7 +73,7 @@ const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
   const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
-  return { version: valueOf('millrace.version'), isCordoned: (valueOf('cordoned.log.dirs') ?? '') !== '' }
+  return { version: valueOf('millrace.version'), isCordoned: valueOf('cordoned.log.dirs')?.trim() === '*' }
 }
 
 /** The worst finding about the broker, or that it runs. */
