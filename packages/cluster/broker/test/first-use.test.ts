@@ -50,3 +50,16 @@ test('requests wait for a new log only at its leader, and not for long if the di
   await cluster.pass(10_000)
   expect(waiting()).toEqual([false, false])
 })
+
+test('acks=1 does not wait for a dead follower whose return to the ISR no controller has decided', async () => {
+  const cluster = new VirtualCluster('undecided', 2)
+  await cluster.topic('t', [[1, 2]])
+  cluster.kill(2)
+  await cluster.pass(1_000)
+  cluster.controller.onAlter = () => 'ignore'
+  cluster.start(2)
+  const replica = cluster.named(1, 't')
+  expect(await cluster.until(() => replica.machine.isrPending)).toBe(true)
+  cluster.hardware(2).kill()
+  expect(await cluster.answer((answered) => replica.append(batchOf(['a']), 1, answered))).toBe(ErrorCode.NONE)
+})

@@ -289,6 +289,8 @@ export interface PartitionView {
   readonly purgeLimit: number
   /** Leader: the ISR according to the latest metadata or reply of the controller; empty in other roles. */
   readonly isr: readonly number[]
+  /** Leader: whether the outcome of an ISR change is unknown. */
+  readonly isrPending: boolean
   /**
    * Leader: the accepted followers, to which the node sends records. A new array whenever one is added or removed. The
    * fields of its members change with the steps, also `session`, when a follower begins a new one.
@@ -333,8 +335,6 @@ export interface PartitionInspection {
   readonly promises: readonly FollowerPromise[]
   /** Follower: the highest offset that it acknowledged in this leader epoch; -1 for none, and in other roles. */
   readonly acknowledged: number
-  /** Leader: whether the outcome of an ISR change is unknown. */
-  readonly isrPending: boolean
   /** Leader: min.insync.replicas, capped to the number of replicas; 0 in other roles. */
   readonly minInsyncReplicas: number
   /** The log cannot be trusted, and the state machine does nothing more. */

@@ -74,11 +74,12 @@ export class LeaderAppends {
 
   /**
    * In Kafka, a record that the only in-sync replica has acknowledged is below the high watermark, and programs rely on that.
-   * Here the high watermark waits for the disk, so the acknowledgment waits with it.
+   * Here the high watermark waits for the disk, so the acknowledgment waits with it. It does not wait for a follower that is
+   * proposed for the ISR, which can hold back the high watermark for as long as there is no controller.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
-    return acks === 1 && machine.isr.length === 1 && machine.enoughReplicas ? -1 : acks
+    return acks === 1 && machine.isr.length === 1 && !machine.isrPending && machine.enoughReplicas ? -1 : acks
   }
 
   /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */
