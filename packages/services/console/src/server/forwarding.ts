@@ -4,7 +4,7 @@ import { pipeline } from 'node:stream/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { Refusal } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
-import { cookieWith, nodeIn } from './cookies.ts'
+import { clearedCookie, cookieWith, nodeIn, secretIn } from './cookies.ts'
 
 /** The consoles of the other nodes of a cluster. */
 export interface ConsolePeers {
@@ -14,29 +14,48 @@ export interface ConsolePeers {
   connect(nodeId: number): Promise<Duplex | null>
 }
 
-/** Prevents loops. */
+/** Prevents loops. Its value says whether the forwarding console has a login. */
 const FORWARDED = 'millrace-forwarded'
 
 /**
  * Lets consoles run behind a load balancer without affinity. A browser's session, searches and other jobs live on one node,
  * which its cookie names, and the other nodes forward its requests there. If that node is gone, the browser starts anew here.
  */
-export function addForwarding(server: FastifyInstance, peers: ConsolePeers, { hasLogin }: Sessions): void {
+export function addForwarding(
+  server: FastifyInstance,
+  peers: ConsolePeers,
+  { hasLogin }: Pick<Sessions, 'hasLogin'>,
+): void {
+  const mode = hasLogin ? 'login' : 'open'
   server.addHook('onRequest', async (request, reply) => {
+    // Nodes differ while security is rolled out, and a console with a login must not show the pages of an open one.
+    if ((request.headers[FORWARDED] ?? mode) !== mode)
+      return void (await reply.header('set-cookie', clearedCookie(request)).redirect('/', 303))
     const owner = nodeIn(request)
     // Authentication needs the address and the certificate of the browser's own connection.
     const isLogin = request.routeOptions.url === '/login'
     if (owner === peers.nodeId || isLogin || FORWARDED in request.headers) return
     const socket = owner === null ? null : await peers.connect(owner)
-    if (socket !== null) await forward(request, reply, socket).finally(() => socket.destroy())
-    else if (!hasLogin) reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
+    if (socket !== null) return forward(request, reply, socket, mode).finally(() => socket.destroy())
+    // Browsers send a cookie to all ports of a host, so one with a secret can be the session of another cluster.
+    if (!hasLogin && (secretIn(request) ?? '') === '')
+      reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
   })
 }
 
-async function forward({ raw, method, url: path }: FastifyRequest, reply: FastifyReply, socket: Duplex): Promise<void> {
+async function forward(
+  { raw, method, url: path }: FastifyRequest,
+  reply: FastifyReply,
+  socket: Duplex,
+  mode: 'login' | 'open',
+): Promise<void> {
   if (raw.socket.destroyed) return void reply.hijack()
-  reply.raw.once('close', () => socket.destroy())
-  const headers = { ...raw.headers, connection: 'keep-alive', [FORWARDED]: '1' }
+  reply.raw.once('close', () => {
+    socket.destroy()
+    // After an early response, the rest of the body would block the next request of the connection.
+    raw.unpipe().resume()
+  })
+  const headers = { ...raw.headers, connection: 'keep-alive', [FORWARDED]: mode }
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const forwarded = send({ method, path, headers, createConnection: () => socket }, resolve)
     raw.pipe(forwarded.on('error', () => reject(connectionLost())))
