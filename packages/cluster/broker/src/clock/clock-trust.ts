@@ -9,7 +9,7 @@ export interface ClockSample {
   readonly wallMs: number
 }
 
-/** The clocks of a node. One that is no broker, or has just started, has no established time. */
+/** The clocks of a node. One that is no broker, or has just started with empty disks, has no established time. */
 export interface NodeClock {
   readonly nodeId: number
   readonly wallMs: number
@@ -27,6 +27,8 @@ export interface ClockCheckpoint {
   readonly establishedMs: number
   readonly step: Step | null
   readonly late: readonly LatePeriod[]
+  /** The first established time of a broker that began with empty disks. */
+  readonly firstMs?: number | undefined
 }
 
 /** The bounds of the true time, as offsets from the monotonic clock. */
@@ -53,6 +55,8 @@ export class ClockTrust {
   private peers: readonly NodeClock[] = []
   private establishedMs: number | null = null
   private step: Step | null = null
+  /** A date, not an offset. */
+  private firstMs: number | undefined
   /** The monotonic time of the last comparison. */
   private comparedMs: number | null = null
 
@@ -64,9 +68,18 @@ export class ClockTrust {
     return this.comparedMs !== null
   }
 
-  restore({ monotonicMs }: ClockSample, { establishedMs, step, late }: ClockCheckpoint): void {
+  established({ monotonicMs }: ClockSample): number | null {
+    return this.establishedMs === null ? null : monotonicMs + this.establishedMs
+  }
+
+  isNew(sample: ClockSample): boolean {
+    return Math.abs((this.established(sample) ?? 0) - (this.firstMs ?? Infinity)) < TRUST_DELAY_MS
+  }
+
+  restore({ monotonicMs }: ClockSample, { establishedMs, step, late, firstMs }: ClockCheckpoint): void {
     this.establishedMs = establishedMs - monotonicMs
     this.step = step
+    this.firstMs = firstMs
     this.history.restore(late)
   }
 
@@ -74,7 +87,7 @@ export class ClockTrust {
   checkpoint(sample: ClockSample): ClockCheckpoint | null {
     const late = this.history.latePeriods(this.observe(sample).latestMs)
     if (this.establishedMs === null || !this.hasCompared) return null
-    return { establishedMs: sample.monotonicMs + this.establishedMs, step: this.step, late }
+    return { establishedMs: sample.monotonicMs + this.establishedMs, step: this.step, late, firstMs: this.firstMs }
   }
 
   observe({ monotonicMs, wallMs }: ClockSample): Verdict {
@@ -105,13 +118,16 @@ export class ClockTrust {
     this.peers = clocks.filter(({ nodeId }) => nodeId !== this.nodeId).map((clock) => asOffsets(clock, monotonicMs))
     const { observedMs, earliestMs, latestMs } = this.observe(sample)
     this.history.discardAfter(monotonicMs + latestMs)
-    this.establishedMs ??= earliestMs
-    if (observedMs === null || observedMs === this.establishedMs) this.step = null
+    const hasPast = this.establishedMs !== null
+    // A broker without a past takes that of its peers. Otherwise it would confirm a time that they doubt.
+    this.establishedMs ??= Math.min(earliestMs, ...this.peers.flatMap(({ establishedMs }) => establishedMs ?? []))
+    if (observedMs === null || agree(observedMs, this.establishedMs)) this.step = null
     else if (observedMs === sample.wallMs - monotonicMs && this.isConfirmed(observedMs)) this.establish(observedMs)
     else {
       this.step = continued(this.step, observedMs - this.establishedMs, elapsedMs)
       if (this.step.lastedMs >= TRUST_DELAY_MS) this.establish(this.establishedMs + this.step.byMs)
     }
+    if (!hasPast) this.firstMs = monotonicMs + this.establishedMs
   }
 
   /** Whether the brokers that have established this time are a majority together with this one. */

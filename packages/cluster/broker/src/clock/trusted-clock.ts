@@ -33,6 +33,11 @@ export class TrustedClock implements Clock {
     this.trust = new ClockTrust(nodeId)
   }
 
+  /** Whether the broker began with empty disks within the last hour, so that its time was never compared with its own past. */
+  get isNew(): boolean {
+    return this.machine.isExact !== true && this.trust.isNew(this.sample())
+  }
+
   monotonicUs(): number {
     return this.machine.monotonicUs()
   }
@@ -66,8 +71,8 @@ export class TrustedClock implements Clock {
 
   /** What this broker reports in a heartbeat. */
   reading(): NodeClock {
-    const establishedMs = this.checkpoint()?.establishedMs ?? null
-    return { nodeId: this.nodeId, wallMs: this.sample().wallMs, establishedMs }
+    const sample = this.sample()
+    return { nodeId: this.nodeId, wallMs: sample.wallMs, establishedMs: this.trust.established(sample) }
   }
 
   /** Takes the clocks from the response to a heartbeat that was sent at `sentUs`. */

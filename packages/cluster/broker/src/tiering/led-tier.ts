@@ -149,6 +149,7 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
       ),
     // A segment's largest timestamp is never moved back: if it came from a clock that was ahead, it hides those of later records.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
+    isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),
   }
 }

@@ -48,6 +48,11 @@ class Clocks {
     if (checkpoint !== null) this.first.restore(checkpoint)
   }
 
+  replaceLast(): void {
+    this.clocks.pop()
+    this.clocks.push(this.create(this.clocks.length))
+  }
+
   private compare(): void {
     const readings = this.clocks.map((clock) => clock.reading())
     for (const clock of this.clocks) clock.compare(readings, clock.monotonicUs())
@@ -111,6 +116,18 @@ it('a jump of all clocks is doubted', () => {
   clocks.pass(HOUR_MS - MINUTE_MS)
   expect(clocks.bounds.map(([earliestMs]) => earliestMs)).toEqual([0, 0, 0])
 })
+
+it.each([2, 3])(
+  'an empty broker among %i shares the doubt of the others, also of one that has just started',
+  (count) => {
+    const clocks = new Clocks(...Array.from({ length: count }, () => 0))
+    clocks.errorsMs.fill(MONTH_MS)
+    clocks.restartFirst({ errorMs: MONTH_MS })
+    clocks.replaceLast()
+    clocks.pass(HOUR_MS - MINUTE_MS)
+    expect(clocks.bounds).toEqual(clocks.errorsMs.map(() => [0, MONTH_MS]))
+  },
+)
 
 it('an isolated broker never accepts a jump', () => {
   const clocks = new Clocks(0)

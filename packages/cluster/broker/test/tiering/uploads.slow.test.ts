@@ -1,6 +1,7 @@
 import { IoError, type ObjectStore, overrideLimits } from '@millrace/base'
 import { objectKey } from '@millrace/tiering'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { TrustedClock } from '../../src/clock/trusted-clock.ts'
 import { batchOf } from '../cluster.ts'
 import { TIERED, UploadingCluster } from './uploading-cluster.ts'
 
@@ -225,6 +226,23 @@ describe('total retention', () => {
     await cluster.starve(1, HOUR_US / 1000)
     await cluster.reaches(() => cluster.keys.length === 1)
     expect(cluster.head.startOffset).toBe(10)
+  })
+
+  it('waits an hour if the broker has no past to compare its clock with, as after a restore from the bucket', async () => {
+    const cluster = await UploadingCluster.with({ ...TIERED, 'retention.ms': String(365 * DAY_MS) })
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.leader.log.logStart === 8)
+    using restore = vi.spyOn(TrustedClock.prototype, 'restore').mockReturnValueOnce()
+    for (const jumpMs of [1000 * DAY_MS, 0]) {
+      await cluster.stop(1)
+      cluster.hardware(1).clock.jump(jumpMs)
+      cluster.start(1)
+      await cluster.pass(5000)
+      expect(cluster.head.startOffset).toBe(0)
+    }
+    expect(restore).toHaveBeenCalledTimes(2)
+    await cluster.starve(1, HOUR_US / 1000)
+    await cluster.reaches(() => cluster.head.startOffset === 10)
   })
 
   it('counts the age of a segment without timestamps from its last write, not from its upload', async () => {

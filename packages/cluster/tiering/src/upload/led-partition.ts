@@ -35,6 +35,8 @@ export interface LedPartition {
   expiredEnd(limits: TotalRetention): number
   /** The age of a timestamp by the clock for retention. */
   ageMs(timestamp: number): number
+  /** Whether the broker began with empty disks so recently that nothing but the bucket can reveal a wrong clock. */
+  isClockNew(): boolean
   /** Monotonic. */
   nowUs(): number
 }

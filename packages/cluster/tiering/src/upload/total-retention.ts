@@ -4,6 +4,9 @@ import { committedManifest, committedPage, isLost, type Listed } from './committ
 import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
 import { ask, type Duty, type Task } from './task.ts'
 
+/** A segment that seems to have outlived its retention by this much suggests a wrong clock. */
+const OVERDUE_MS = 86_400_000
+
 /** What retention needs to know of a segment. */
 type Expirable = Pick<RemoteSegment, 'endOffset' | 'bytes' | 'maxTimestamp' | 'uploadedMs' | 'modifiedMs'>
 
@@ -104,7 +107,12 @@ export class TierRetention {
   private isExpired(oldest: Expirable, totalBytes: number): boolean {
     const { retentionBytes } = this.led.retention()
     if (retentionBytes >= 0 && totalBytes - oldest.bytes >= retentionBytes) return true
-    return this.isOld(timeOf(oldest))
+    return this.isOld(timeOf(oldest)) && !this.doubtsClock(oldest)
+  }
+
+  /** If the clock is right, an earlier leader would have deleted the segment, unless retention was lowered or the cluster was down. */
+  private doubtsClock(oldest: Expirable | null): boolean {
+    return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
   }
 
   private isOld(timestamp: number): boolean {
@@ -124,7 +132,8 @@ export class TierRetention {
     if (led.mode === 'off' || led.isInDoubt()) return 0
     const head = led.head()
     const isAllLocal = logStartOf(head, led.localStart()) >= led.localStart()
-    const isRemoteOld = summary?.head.manifest === head.manifest && this.isOld(summary.newestMs)
+    const isRemoteOld =
+      summary?.head.manifest === head.manifest && this.isOld(summary.newestMs) && !this.doubtsClock(summary.oldest)
     const { retentionMs, retentionBytes } = led.retention()
     const end = led.expiredEnd({ retentionBytes, retentionMs: isAllLocal || isRemoteOld ? retentionMs : -1 })
     return end > Math.max(deletableEnd(head), led.localStart()) ? end : 0

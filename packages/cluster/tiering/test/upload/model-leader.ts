@@ -106,6 +106,7 @@ export class ModelLeader {
         const end = expiredEnd(world, limits, this.localStart)
         return this.bases.findLast((base) => base <= end) ?? 0
       },
+      isClockNew: () => false,
       ageMs: (timestamp) => world.nowUs / 1000 - timestamp,
       nowUs: () => world.nowUs,
     }
