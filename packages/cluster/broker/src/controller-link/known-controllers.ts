@@ -107,8 +107,9 @@ export class KnownControllers {
     this.learned = controllers.map(knownAt)
     this.named = []
     this.configured = this.config.controllers.filter(({ id }) => id === -1 || controllers.some((one) => one.id === id))
-    if (this.writing || (this.stored === '' && listText(this.learned) === listText(this.config.controllers))) return
-    const text = JSON.stringify(controllers)
+    if (this.writing) return
+    // A needless copy is emptied: it would lead a backup that is restored elsewhere to the original cluster.
+    const text = listText(this.learned) === listText(this.config.controllers) ? '' : JSON.stringify(controllers)
     const isNew = text !== this.stored
     if (isNew) {
       this.stored = text

@@ -71,6 +71,18 @@ describe('the controllers that a broker knows', () => {
     expect(open).toHaveBeenCalled()
   })
 
+  it('are erased from the disk once the settings have them, as after an older release stored them', async () => {
+    const own = new MemoryDisk({ clock: new SystemClock() })
+    for (const folder of ['/a', '/b']) await new Promise<void>((resolve) => own.mkdir(folder, () => resolve()))
+    const hostsOfCopy = async (): Promise<readonly string[]> => hosts(await start([[1, 'copy']], own))
+    const earlier = await start([[1, 'alias']], own)
+    earlier.learn([{ id: 1, ...at('one') }])
+    await expect.poll(hostsOfCopy).toEqual(['one', 'copy'])
+    const later = await start([[1, 'one']], own)
+    later.learn([{ id: 1, ...at('one') }])
+    await expect.poll(hostsOfCopy).toEqual(['copy'])
+  })
+
   it('are found where another one sees them, because the configuration may be older', async () => {
     const known = await start([
       [1, 'one'],
