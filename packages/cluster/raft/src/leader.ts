@@ -133,13 +133,16 @@ export function changeVoters(
   node: RaftNode,
   change: VoterChange,
   addresses: VoterSet['addresses'] = node.membership.addresses,
+  isStatic: boolean = node.membership.isStatic,
 ): LogPosition | RaftRejection {
   const { leadership, membership } = node
   if (leadership === null) return 'not-leader'
   if (leadership.transfer !== null) return 'transferring'
   if (node.commitIndex < leadership.firstIndex || membership.index > node.commitIndex) return 'change-in-flight'
   const next = nextVoters(node, leadership, change)
-  return typeof next === 'string' ? next : appendOwn(node, 'voters', membership.encode({ voters: next, addresses }))
+  return typeof next === 'string'
+    ? next
+    : appendOwn(node, 'voters', membership.encode({ voters: next, addresses, isStatic }))
 }
 
 function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange): readonly VoterId[] | RaftRejection {

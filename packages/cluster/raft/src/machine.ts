@@ -36,7 +36,7 @@ export function createRaft(config: RaftConfig, start: RaftStart): RaftMachine {
   return {
     step: (input) => step(node, tokens, input),
     propose: (payload) => propose(node, payload),
-    changeVoters: (change, addresses) => changeVoters(node, change, addresses),
+    changeVoters: (change, addresses, isStatic) => changeVoters(node, change, addresses, isStatic),
     ready: () => ready(node, tokens),
     status: () => raftStatus(node),
     view: new LiveView(node),

@@ -29,6 +29,10 @@ export class Membership {
     return this.#newest.addresses
   }
 
+  get isStatic(): boolean {
+    return this.addresses.length === 0 || this.#newest.isStatic === true
+  }
+
   get index(): number {
     return this.#newest.index
   }
@@ -69,8 +73,8 @@ export class Membership {
     while (this.#sets.length > 1 && (this.#sets[1] as LoggedSet).index <= index) this.#sets.shift()
   }
 
-  restart(index: number, { voters, addresses }: VoterSet): void {
-    this.#sets = [{ index, voters, addresses }]
+  restart(index: number, set: VoterSet): void {
+    this.#sets = [{ ...set, index }]
   }
 
   get #newest(): LoggedSet {

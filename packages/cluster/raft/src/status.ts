@@ -26,6 +26,7 @@ export function raftStatus(node: RaftNode): RaftStatus {
     mayVote: node.mayVote,
     voters: membership.voters,
     addresses: membership.addresses,
+    isStatic: membership.isStatic,
     votersIndex: membership.index,
     peers,
     uncommittedBytes: leadership?.uncommittedBytes ?? 0,

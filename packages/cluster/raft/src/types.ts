@@ -72,6 +72,8 @@ export interface VoterSet {
    * until a leader has recorded them. The machine only stores them.
    */
   readonly addresses: readonly VoterAddress[]
+  /** No operator has changed the voters, so the settings can still add some. A set without addresses is always static. */
+  readonly isStatic?: boolean
 }
 
 /** A change of one voter. `move`: the voter stays, but `addresses` change. */
@@ -253,6 +255,7 @@ export interface RaftStatus {
   readonly mayVote: boolean
   readonly voters: readonly VoterId[]
   readonly addresses: VoterSet['addresses']
+  readonly isStatic: boolean
   /** The index of the entry that set `voters`; without one the snapshot's index, or 0. */
   readonly votersIndex: number
   /** Empty if this node is not the leader. */
@@ -304,9 +307,9 @@ export interface RaftMachine {
   propose(payload: Uint8Array): LogPosition | RaftRejection
   /**
    * Adds or removes one voter. The new set is in effect as soon as its entry is in the log, and until a truncation
-   * removes the entry. Without `addresses` they stay as they are.
+   * removes the entry. Omitted arguments keep their values.
    */
-  changeVoters(change: VoterChange, addresses?: VoterSet['addresses']): LogPosition | RaftRejection
+  changeVoters(change: VoterChange, addresses?: VoterSet['addresses'], isStatic?: boolean): LogPosition | RaftRejection
   /**
    * What the node must do since the last call. Writes must be done in order; each token is one higher than the last.
    */

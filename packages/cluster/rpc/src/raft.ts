@@ -15,6 +15,8 @@ export const RaftVoters = proto('RaftVoters', {
   clusterId: field(2, string),
   /** The target voter set. Empty until a leader has recorded it. */
   addresses: repeated(3, ControllerAddress),
+  /** No operator has changed the voters, although there are addresses. Only in log entries. */
+  isStatic: field(4, bool),
 })
 
 /** The header of a snapshot file. */
@@ -25,6 +27,7 @@ export const RaftSnapshotHeader = proto('RaftSnapshotHeader', {
   voters: repeated(4, RaftVoter),
   contentBytes: field(5, uint64),
   addresses: repeated(6, ControllerAddress),
+  isStatic: field(7, bool),
 })
 export type RaftSnapshotHeader = ReturnType<typeof RaftSnapshotHeader.decode>
 

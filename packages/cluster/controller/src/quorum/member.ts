@@ -175,6 +175,7 @@ export class Member {
       clusterId: identity.clusterId,
       voters: identity.formation?.voters ?? [],
       addresses: this.driver.controllers.length > 0 ? flatAddresses(connections.controllers) : [],
+      isStatic: false,
     })
   }
 
@@ -219,7 +220,7 @@ export class Member {
   #warnIfUnlisted(): void {
     const { world, config } = this.#parts
     const { controllers } = this.driver
-    if (this.#hasCheckedSettings || controllers.length === 0) return
+    if (this.#hasCheckedSettings || this.driver.status.isStatic) return
     this.#hasCheckedSettings = true
     const isSelf = ({ id }: { readonly id: number }): boolean => id === config.nodeId
     if (controllers.some(isSelf) || !config.voters.some(isSelf)) return

@@ -29,7 +29,7 @@ export function headerOf(snapshot: Snapshot): SnapshotHeader {
 
 /** The voter set of a snapshot, without its content. */
 export function voterSetOf(snapshot: SnapshotHeader | null): VoterSet {
-  return { voters: snapshot?.voters ?? [], addresses: snapshot?.addresses ?? [] }
+  return { voters: snapshot?.voters ?? [], addresses: snapshot?.addresses ?? [], isStatic: snapshot?.isStatic ?? false }
 }
 
 export type SnapshotReading =
@@ -46,11 +46,11 @@ const FIXED_BYTES = PROLOGUE_BYTES + 4
 
 /** The file in parts. The checksum is computed as they are taken. */
 export function* encodeSnapshot(
-  { addresses, ...rest }: SnapshotHeader,
+  { addresses, isStatic = false, ...rest }: SnapshotHeader,
   content: readonly Uint8Array[],
 ): Iterable<Uint8Array> {
   const contentBytes = content.reduce((sum, { length }) => sum + length, 0)
-  const header = RaftSnapshotHeader.encode({ ...rest, addresses: flatAddresses(addresses), contentBytes })
+  const header = RaftSnapshotHeader.encode({ ...rest, addresses: flatAddresses(addresses), isStatic, contentBytes })
   const head = new Uint8Array(FIXED_BYTES + header.length)
   const view = new DataView(head.buffer)
   head.set(MAGIC)
@@ -111,12 +111,15 @@ export function* decodeSnapshot(file: Uint8Array): Steps<SnapshotReading> {
   if (!check.isIntact) return { kind: 'damaged', reason: 'its checksum is wrong' }
   const headerBytes = view.getUint32(PROLOGUE_BYTES)
   try {
-    const { contentBytes, addresses, ...header } = RaftSnapshotHeader.decode(
+    const { contentBytes, addresses, isStatic, ...header } = RaftSnapshotHeader.decode(
       file.subarray(FIXED_BYTES, Math.min(FIXED_BYTES + headerBytes, end)),
     )
     const content = file.subarray(FIXED_BYTES + headerBytes, end)
     if (content.length !== contentBytes) return { kind: 'damaged', reason: 'its length is wrong' }
-    return { kind: 'valid', snapshot: { ...header, addresses: nestedAddresses(addresses), content } }
+    return {
+      kind: 'valid',
+      snapshot: { ...header, addresses: nestedAddresses(addresses), ...(isStatic && { isStatic }), content },
+    }
   } catch (error) {
     if (!(error instanceof RpcDecodeError)) throw error
     return { kind: 'damaged', reason: error.message }

@@ -79,7 +79,7 @@ export class VoterChanges {
     if (this.#pending !== null && this.#carryOut(this.#pending, status)) return true
     if (status.votersIndex > status.commitIndex) return false
     const planned = this.#replacement(status) ?? this.#move(status)
-    return planned !== null && typeof this.#write(planned) !== 'string'
+    return planned !== null && typeof this.#write(planned, status.isStatic) !== 'string'
   }
 
   /** To be called with every output of the machine, before the loss of the leadership is reported: a leader may have removed itself. */
@@ -100,7 +100,7 @@ export class VoterChanges {
       return false
     }
     const planned = this.#planned(pending.request, status)
-    const answer = typeof planned === 'string' ? planned : this.#write(planned)
+    const answer = typeof planned === 'string' ? planned : this.#write(planned, false)
     if (typeof answer !== 'string') {
       pending.position = answer
       if (pending.request.kind === 'add' && !pending.request.untilCommitted) this.#respond(pending, 'done')
@@ -144,8 +144,8 @@ export class VoterChanges {
    */
   #replacement(status: RaftStatus): Planned | null {
     const { voters, peers } = status
-    // Until the log has a list, the settings can still add voters, as when a single node grows into a cluster.
-    const configured = status.addresses.length > 0 ? [] : this.#parts.config.voters.map(({ id }) => id)
+    // After an operator's change, outdated settings could bring back a removed voter.
+    const configured = status.isStatic ? this.#parts.config.voters.map(({ id }) => id) : []
     const wanted = [...new Set([...this.#intended(status), ...configured])]
     for (const candidate of this.#parts.connected()) {
       if (includesVoter(voters, candidate) || !wanted.includes(candidate.id)) continue
@@ -170,8 +170,8 @@ export class VoterChanges {
     return moved === undefined ? null : { change: { move: moved }, addresses }
   }
 
-  #write({ change, addresses }: Planned): ReturnType<RaftMachine['changeVoters']> {
-    const answer = this.#parts.machine.changeVoters(change, addresses)
+  #write({ change, addresses }: Planned, isStatic: boolean): ReturnType<RaftMachine['changeVoters']> {
+    const answer = this.#parts.machine.changeVoters(change, addresses, isStatic)
     if (typeof answer === 'string') return answer
     const { log } = this.#parts.world
     if ('move' in change) log.info({ addresses, answer }, 'recording the addresses of the controllers')

@@ -6,10 +6,11 @@ import type { Formation } from './identity.ts'
 /** The encoding of voter sets in the log. Each one contains the cluster id. */
 export function votersCodec(clusterId: Uuid): VotersCodec {
   return {
-    encode: ({ voters, addresses }) => RaftVoters.encode({ voters, clusterId, addresses: flatAddresses(addresses) }),
+    encode: ({ voters, addresses, isStatic = false }) =>
+      RaftVoters.encode({ voters, clusterId, addresses: flatAddresses(addresses), isStatic }),
     decode: (payload) => {
-      const { voters, addresses } = RaftVoters.decode(payload)
-      return { voters, addresses: nestedAddresses(addresses) }
+      const { voters, addresses, isStatic } = RaftVoters.decode(payload)
+      return { voters, addresses: nestedAddresses(addresses), isStatic }
     },
   }
 }
@@ -27,7 +28,12 @@ export function nestedAddresses(addresses: readonly ControllerAddress[]): readon
  * them. The first leader appends the addresses.
  */
 export function formationEntry({ clusterId, voters }: Formation): Entry {
-  return { index: 1, term: 1, kind: 'voters', payload: RaftVoters.encode({ clusterId, voters, addresses: [] }) }
+  return {
+    index: 1,
+    term: 1,
+    kind: 'voters',
+    payload: RaftVoters.encode({ clusterId, voters, addresses: [], isStatic: false }),
+  }
 }
 
 /** Compares the positions of two voter sets. The term comes first: a former leader may have a set at a high index that was never committed. */

@@ -99,19 +99,31 @@ describe('the addresses of the controllers', () => {
     expect(group.member(3).applied).toContain('alone')
   })
 
-  it('are not extended by the settings, and the new node says how it gets a vote', async () => {
-    let voters = FOUNDERS
-    const group = new Cluster({ nodes: 4, configured: () => voters })
-    group.start(...FOUNDERS)
-    await group.commit('before')
-    for (const id of FOUNDERS) group.kill(id)
-    voters = [...FOUNDERS, 4]
-    group.start()
-    await group.commit('after')
-    await group.pause(1000)
-    expect(group.member(4).quorum.raft?.role).toBe('learner')
-    expect(group.log.lines.filter(({ event }) => event.includes('quorum add-controller 4'))).toHaveLength(1)
-  })
+  it.each([1, 1_000_000])(
+    'are extended by the settings until an operator changes the voters (a snapshot every %i bytes)',
+    async (snapshotMaxBytes) => {
+      let voters = FOUNDERS
+      const group = new Cluster({ nodes: 5, snapshotMaxBytes, configured: () => voters })
+      group.start(...FOUNDERS)
+      await group.commit('before')
+      await group.pause(1000)
+      for (const id of FOUNDERS) group.kill(id)
+      voters = [...FOUNDERS, 4, 5]
+      for (const ids of [FOUNDERS, [4], [5]]) {
+        group.start(...ids)
+        await converge(group)
+      }
+      expect(group.member(5).applied).toContain('before')
+      await remove(group, 5)
+      await converge(group)
+      for (const id of [...FOUNDERS, 4]) group.kill(id)
+      group.start()
+      await group.commit('after')
+      await group.pause(5000)
+      expect(group.member(5).quorum.raft?.role).toBe('learner')
+      expect(group.log.lines.filter(({ event }) => event.includes('quorum add-controller'))).toHaveLength(1)
+    },
+  )
 
   it('are not dialed by a cluster that is restored elsewhere, where the original may still run', async () => {
     let firstPort = 9000
