@@ -235,7 +235,7 @@ describe('an invalid frame, or one of a newer release', () => {
     const frame = rpc.ControllerFrame.encode({ kind: 'notLeader', leaderId: 1, term: 2 })
     expect(() => rpc.ControllerFrame.decode(new Uint8Array([...frame, 0]))).toThrow('unexpected bytes')
     expect(() => rpc.Hello.decode(bytesOf(0x0d, 1, 0, 0, 0))).toThrow('wire type')
-    expect(() => rpc.Hello.decode(bytesOf(0x08, 9))).toThrow('unknown value of Purpose')
+    expect(() => rpc.Hello.decode(bytesOf(0x08, 99))).toThrow('unknown value of Purpose')
   })
 
   test('is refused if a number is too large for an exact integer', () => {
