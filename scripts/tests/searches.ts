@@ -98,6 +98,9 @@ function simulations(seed: number): readonly Search[] {
     scenario('consumers', ['sim', 'client'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),
     scenario('migration', ['sim', 'migration'], 30),
+    scenario('disks', ['sim', 'broker', 'storage'], 30),
+    scenario('clocks', ['sim', 'broker', 'tiering'], 30),
+    scenario('operators', ['sim', 'operations'], 30),
     {
       name: 'single state machines',
       parts: ['sim', 'raft', 'replication'],
