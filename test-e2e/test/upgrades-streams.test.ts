@@ -10,7 +10,13 @@ import { json } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { FIRST_RELEASE, LAST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
+import {
+  FIRST_RELEASE,
+  LAST_RELEASE,
+  releasedCheckout,
+  releasedPath,
+  releases,
+} from '../src/harness/cluster/released-program.ts'
 import {
   AFTER,
   BEFORE,
