@@ -1,6 +1,7 @@
 // Tests a node with one of several log directories on a disk that fails, is not mounted, and returns.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { createClient } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../src/harness/cluster/disk/mounted-disk.ts'
@@ -33,6 +34,22 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
       PARTITIONS.map(() => [1]),
     )
     await write('first', PARTITIONS)
+    // The disk is too small to get new replicas.
+    await using client = createClient({ bootstrap: cluster.bootstrap })
+    const { logDirs } = client.admin
+    await logDirs.move(
+      PARTITIONS.map((partition) => ({
+        topic: TOPIC,
+        partition,
+        broker: 1,
+        path: partition % 2 === 0 ? node.data : more,
+      })),
+    )
+    await waitFor(
+      'the moves',
+      60_000,
+      async () => (await logDirs.describe()).every(({ replicas }) => replicas.every(({ moving }) => !moving)) || null,
+    )
     lost = PARTITIONS.filter((partition) => existsSync(join(more, `${TOPIC}-${partition}`)))
   })
 

@@ -24,8 +24,8 @@ export async function listDisks(
       row.broker,
       row.path,
       row.state,
-      row.replicas,
-      row.arriving,
+      row.replicas ?? '-',
+      row.arriving ?? '-',
       ...[row.bytes, row.usableBytes, row.totalBytes].map(size),
     ]),
   )

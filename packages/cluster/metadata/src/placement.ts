@@ -4,7 +4,7 @@ import type { BrokerImage } from './image.ts'
 import type { MachineContext } from './machine.ts'
 import { Rejected } from './outcome.ts'
 import { isActive, takesReplicas } from './partition-decider.ts'
-import { isCordoned } from './settings.ts'
+import { isCordoned } from './log-dirs.ts'
 import type { ImageState } from './state.ts'
 
 interface PlacementRequest {

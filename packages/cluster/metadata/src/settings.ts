@@ -25,4 +25,3 @@ export function uncleanElectionOf(topic: Properties, clusterWide: Properties, pr
   const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, layered(clusterWide, properties))
   return parseBoolean(value)
 }
-export { isCordoned } from './log-dirs.ts'

@@ -1,6 +1,6 @@
 import type { BrokerImage } from '../image.ts'
 import { isActive } from '../partition-decider.ts'
-import { isCordoned } from '../settings.ts'
+import { isCordoned } from '../log-dirs.ts'
 import type { ImageState } from '../state.ts'
 import type { SeenBroker } from './progress.ts'
 import { balancerState, type BalancerSettings } from './stored.ts'
