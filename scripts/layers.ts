@@ -129,11 +129,8 @@ const FORBIDDEN =
 const MAX_LINES = 400
 /** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
 const LONG_FILES: Readonly<Record<string, string>> = {
-  'packages/cluster/storage/src/types.ts': 'the documented contract of the package, without code',
   'packages/cluster/storage/src/segment/segment.ts':
     'owns the size and the index of a segment, which must change together',
-  'packages/cluster/broker/src/controller-link/membership.ts':
-    'owns the registration, and handles every event of the controller session',
   'packages/cluster/broker/src/replicas/replica-set.ts': 'owns every phase change of a replica slot',
   'packages/cluster/broker/src/replicas/replica.ts':
     'the only place that steps the state machine of a partition and applies its outputs, in an order that matters',

@@ -21,6 +21,7 @@ const cli = program(
 )
 
 async function run(site: Site): Promise<boolean> {
+  await using _ = { [Symbol.asyncDispose]: () => site.close() }
   const load = new RecordLoad(site)
   site.load = load
   await load.start()
@@ -55,4 +56,4 @@ async function run(site: Site): Promise<boolean> {
 assert(hasKafka || cli.values['without-kafka'], 'Run "npm run setup -- kafka", or pass --without-kafka.')
 const site = await Site.open({ cut: false })
 cleanAtSignal(() => site.close())
-await exitWith(run(site).finally(() => site.close()))
+await exitWith(run(site))

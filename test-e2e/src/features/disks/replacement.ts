@@ -20,14 +20,14 @@ export type Drain = (site: Site, disks: Disks) => Promise<void>
 
 export async function replaceDisk(site: Site, { from, to }: Disks, drain: Drain): Promise<void> {
   await site.stop(1)
-  site.set(1, 'log.dirs', `${from},${to}`)
+  setLogDirs(site, `${from},${to}`)
   await site.start(1)
   await site.whole()
   await drain(site, { from, to })
   await site.more()
   await site.stop(1)
   const logged = site.node(1).output().length
-  site.set(1, 'log.dirs', to)
+  setLogDirs(site, to)
   renameSync(join(from, '__cluster_metadata'), join(to, '__cluster_metadata'))
   rmSync(from, { recursive: true })
   await site.start(1)
@@ -40,6 +40,13 @@ export async function replaceDisk(site: Site, { from, to }: Disks, drain: Drain)
       .filter(({ event }) => /quarantined|older copy|stray/.test(event)),
     [],
   )
+}
+
+/** A secured node has its directories in a flag, which takes precedence over its file. */
+function setLogDirs(site: Site, paths: string): void {
+  const node = site.node(1)
+  const { overrides } = node
+  node.overrides = () => [...overrides(), `log.dirs=${paths}`]
 }
 
 export const drainWithMillrace: Drain = async (site, { from }) => {
