@@ -77,11 +77,12 @@ function cleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number 
   return count
 }
 
-/** Whether the first record of a segment is older than `max.compaction.lag.ms`. One dated in the future counts from the last write. */
+/** Whether the first record of a segment is older than `max.compaction.lag.ms`. One dated in the future counts from the segment's creation. */
 function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
   if (!hasMaxLag(log)) return false
-  const timestamp = segment.awake ? segment.firstTimestamp : readFirstTimestamp(log, segment)
-  const writtenMs = Math.min(timestamp >= 0 ? timestamp : segment.createdMs, segment.modifiedMs)
+  if (!segment.awake && segment.firstTimestamp < 0) segment.firstTimestamp = readFirstTimestamp(log, segment)
+  const { firstTimestamp, createdMs, modifiedMs } = segment
+  const writtenMs = Math.min(firstTimestamp >= 0 && firstTimestamp <= nowMs ? firstTimestamp : createdMs, modifiedMs)
   return nowMs - writtenMs > log.config.maxCompactionLagMs
 }
 

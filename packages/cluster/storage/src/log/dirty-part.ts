@@ -10,12 +10,12 @@ export function endOf({ segments, endOffset }: SegmentedLog, at: number): number
   return segments[at + 1]?.baseOffset ?? endOffset
 }
 
-/** Whether `min.compaction.lag.ms` protects a segment. */
+/** Whether `min.compaction.lag.ms` protects a segment. A record dated in the future counts from the last write. */
 export function isYoung(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
   const { minCompactionLagMs } = log.config
   if (minCompactionLagMs <= 0) return false
   const largest = segment.largestTimestampNow(log.services.world.disk)
-  return nowMs - (largest >= 0 ? largest : segment.modifiedMs) < minCompactionLagMs
+  return nowMs - (largest >= 0 && largest <= nowMs ? largest : segment.modifiedMs) < minCompactionLagMs
 }
 
 /** The size of the dirty segments if they are enough for a compaction, also if that must wait for syncs, followers or transactions; else 0. */

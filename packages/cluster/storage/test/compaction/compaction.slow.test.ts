@@ -183,6 +183,19 @@ describe('compaction', () => {
     expect(recordsOf(all(of)).length).toBeLessThan(40)
   })
 
+  it.each([0, 30_000])('keeps the maximum lag after a record dated in the future, with a minimum of %i', (minLag) => {
+    const of = setup({ segmentBytes: 1 << 20, minCompactionLagMs: minLag, maxCompactionLagMs: 120_000 })
+    const { clock } = of.world
+    append(of, [{ key: 'future', value: 'v', timestamp: clock.wallMs() + 86_400_000 }])
+    for (const value of ['old', 'new']) append(of, [{ key: 'user', value, timestamp: clock.wallMs() }])
+    for (const endMs = clock.wallMs() + 300_000; clock.wallMs() < endMs;) {
+      append(of, [{ key: 'other', value: 'v', timestamp: clock.wallMs() }])
+      settle(of, of.log)
+      compact(of)
+    }
+    expect(recordsOf(all(of)).filter(({ key }) => key === 'user')).toMatchObject([{ value: 'new' }])
+  })
+
   it.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('rewrites batches of codec %s', (codec) => {
     const of = setup()
     for (let i = 0; i < 60; i++) {
