@@ -163,11 +163,11 @@ describe('a compacted topic', () => {
     await cluster.advance('2h')
     await replace('newest')
     await cluster.advance('2h')
-    await expect.poll(values).toEqual(['new', 'newest'])
+    await expect.poll(values).toEqual(['newest'])
     if (!kcat) return
     const args = ['-C', '-b', cluster.bootstrap.join(), '-t', TOPIC, '-o', 'beginning', '-e', '-q']
     const { stdout } = await run('kcat', args, OUTPUT)
-    expect(stdout).toBe('new\nnewest\n')
+    expect(stdout).toBe('newest\n')
   })
 
   it('of committed offsets stays small, and the next coordinator has the latest offsets', async () => {
