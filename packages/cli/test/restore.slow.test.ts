@@ -116,6 +116,20 @@ async function startLocal(...args: string[]) {
 }
 
 describe('millrace restore', { timeout: 120_000 }, () => {
+  it('is advised by doctor for a foreign bucket, and does not claim it while a needed broker is cordoned', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await site.snapshot()
+    lost.kill(1)
+    const second = await site.cluster({ properties: { 'cordoned.log.dirs': '*' } })
+    const { code, stdout } = await run(['doctor', ...connectTo(second)])
+    expect(stdout).toMatch(/PROBLEM +bucket +The cluster does not own the bucket[^]*millrace restore/)
+    expect(code).toBe(1)
+    const { stderr } = await site.restore(second)
+    expect(tieringOf(second).ownership.state).toBe('foreign')
+    expect(stderr).toContain('besides 1 cordoned')
+  })
+
   it('restores a cluster, says what is missing, and can do so again right afterwards', async () => {
     const site = new Site()
     const secured = { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' }

@@ -57,7 +57,7 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     if (options.cancel === true) return cancel(client, id, options)
     await rejectHidden(client, view, id)
     const plan = drainOf(view, id)
-    for (const warning of drainWarnings(view, id, plan)) note(warning)
+    for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const hasVote = options.remove === true && (await announceRemoval(client, id))
     // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.

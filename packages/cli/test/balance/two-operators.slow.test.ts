@@ -86,3 +86,22 @@ it('a broker that was cordoned while it was down gets no replicas', async () => 
     stderr: 'Broker 3 is left out, because it is cordoned.\n',
   })
 })
+
+it('the documented ACLs suffice to drain, cancel and balance', async () => {
+  const principal = 'User:ann'
+  const onCluster = { principal, resourceType: 'cluster', resourceName: 'kafka-cluster' } as const
+  const onTopics = { principal, resourceType: 'topic', resourceName: '*' } as const
+  await using cluster = await createTestCluster({
+    nodes: 2,
+    users: { ann: 'secret' },
+    acls: [
+      { ...onCluster, operation: 'alter' },
+      { ...onCluster, operation: 'alter-configs' },
+      { ...onTopics, operation: 'describe' },
+      { ...onTopics, operation: 'alter-configs' },
+    ],
+  })
+  await cluster.client.admin.createTopic({ name: 't', assignments: [[1], [2]] })
+  for (const command of ['drain 2 --throttle 100MB', 'drain 2 --cancel', 'balance --throttle 100MB'])
+    expect(await run(['cluster', ...command.split(' '), ...connectTo(cluster.login('ann'))])).toMatchObject({ code: 0 })
+})

@@ -220,7 +220,9 @@ function applyOperation(
   if (value === null) throw new Rejected(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
   const next = operation === 'set' ? value : edited(context, resource, settings, { name, operation, value })
   checkValue(context, resource, name, next)
-  settings.set(name, storedValue(name, next))
+  // An empty list would lift the cordons in the broker's file.
+  if (name === CORDONED_LOG_DIRS && operation === 'subtract' && next === '') settings.delete(name)
+  else settings.set(name, storedValue(name, next))
 }
 
 /** The value to store. As in Kafka, a repeated cleanup policy is stored once. */
@@ -248,6 +250,8 @@ function edited(
 }
 
 function inherited(context: MachineContext, resource: ConfigResource, key: ConfigKey): string {
+  // The paths in the controller's file are those of its own disks.
+  if (key.name === CORDONED_LOG_DIRS) return ''
   const broker = brokerProperties(context)
   if (resource.kind !== 'broker') return topicConfigValue(key, new Map(), broker).value
   return broker.get(key.name) ?? key.default ?? ''

@@ -70,7 +70,8 @@ export function isLogDirCordoned(
 
 /** Whether an operator has closed a broker to new replicas, by cordoning all its online log directories (KIP-1066). */
 export function isCordoned(image: ClusterImage, brokerId: number): boolean {
-  if (dynamicCordons(image, brokerId)?.trim() === '*') return true
+  const dynamic = dynamicCordons(image, brokerId)
+  if (dynamic !== undefined && parseList(dynamic).includes('*')) return true
   const cordoned = reportedLogDirs(image, brokerId).filter((report) => isLogDirCordoned(image, brokerId, report))
   if (cordoned.length === 0) return false
   const online = image.brokers.get(brokerId)?.directories ?? []

@@ -129,10 +129,10 @@ export function succeededItems<T>(error: unknown): T[] {
   return error.outcomes.filter((outcome) => !(outcome instanceof Error)) as T[]
 }
 
-/** Whether a broker puts no new replicas into any of its directories. */
+/** Whether all online directories of a broker are cordoned, which is also the rule of the controller. */
 export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean {
   const own = logDirs.filter((one) => one.broker === broker)
-  return own.length > 0 && own.every(({ cordoned }) => cordoned)
+  return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)
 }
 
 export function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { findAuthorizationError, KafkaError, type LogDir } from '@millrace/client'
+import { type ConfigChange, findAuthorizationError, KafkaError, type LogDir } from '@millrace/client'
 import { type AdminClient, isCordoned, LONG_TIMEOUT, runningBrokers, succeededItems } from './cluster-view.ts'
 
 const CORDON = 'cordoned.log.dirs'
@@ -7,17 +7,31 @@ const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, 
 /** Apache Kafka changes the settings of a broker only through that broker, so the client keeps trying to reach one that is down. */
 const STOPPED_TIMEOUT = { timeoutMs: 10_000 }
 
-/** Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot do that now. */
-export function cordon(client: AdminClient, id: number): Promise<boolean> {
-  return setCordon(client, id, '*')
+/**
+ * Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot do that now.
+ * `*` joins the paths of the cordoned disks, so that they outlast it. It replaces them only if the cluster refuses that list.
+ */
+export async function cordon(client: AdminClient, id: number): Promise<boolean> {
+  return (await setCordon(client, id, { append: '*' })) || setCordon(client, id, '*')
 }
 
-/** Lets a broker get new replicas again. Returns false if the cluster cannot do that now. */
-export function uncordon(client: AdminClient, id: number): Promise<boolean> {
-  return setCordon(client, id, null)
+/** Lets a broker get new replicas again, on the disks that are not cordoned by path. Returns false if the cluster cannot do that now. */
+export async function uncordon(client: AdminClient, id: number): Promise<boolean> {
+  const isRunning = (await runningBrokers(client.admin)).includes(id)
+  return setCordon(client, id, isRunning ? await remainingPaths(client, id) : { subtract: '*' })
 }
 
-async function setCordon({ admin }: AdminClient, id: number, value: string | null): Promise<boolean> {
+/** The dynamic cordon without `*`. Null if it names no path, or all of them, which would keep the broker closed. */
+async function remainingPaths({ admin }: AdminClient, id: number): Promise<string | null> {
+  const entries = await admin.brokerConfigs(id, LONG_TIMEOUT)
+  const value = entries.find(({ name, source }) => name === CORDON && source === 'dynamic-broker')?.value ?? ''
+  const paths = value.split(/\s*,\s*/).filter((item) => item !== '*' && item !== '')
+  if (paths.length === 0) return null
+  const disks = await admin.logDirs.describe([id], { partitions: [] })
+  return disks.every(({ path }) => paths.includes(path) || paths.includes(`${path}/`)) ? null : paths.join()
+}
+
+async function setCordon({ admin }: AdminClient, id: number, value: ConfigChange): Promise<boolean> {
   const isRunning = (await runningBrokers(admin)).includes(id)
   const resource = { type: 'broker', name: String(id), changes: { [CORDON]: value } } as const
   try {

@@ -1,12 +1,5 @@
 import { countOf, MillraceError, ReplicaPlanner } from '@millrace/base'
-import {
-  type AdminClient,
-  type ClusterView,
-  isCordoned,
-  METADATA_DELAY_MS,
-  pause,
-  viewCluster,
-} from './cluster-view.ts'
+import { type AdminClient, type ClusterView, METADATA_DELAY_MS, pause, viewCluster } from './cluster-view.ts'
 import { type Plan, planDrain, type StuckReplica } from './plan.ts'
 
 const MAX_POLLS = 3
@@ -29,24 +22,13 @@ export function rejectStuck(view: ClusterView, id: number, { stuck }: Plan): voi
 }
 
 /** What an operator must know before a drain, although it does not prevent it. */
-export function drainWarnings(
-  { brokers, logDirs }: Pick<ClusterView, 'brokers' | 'logDirs'>,
-  id: number,
-  { moves }: Plan,
-): readonly string[] {
-  const warnings: string[] = []
+export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves }: Plan): readonly string[] {
   const planner = new ReplicaPlanner(brokers, [])
   const { length } = moves.filter(({ replicas, to }) => planner.rackPairs(to) > planner.rackPairs(replicas))
-  if (length > 0)
-    warnings.push(
-      `${countOf(length, 'partition')} will have more replicas in one rack, because no other rack has a free broker. Add one, and balance the cluster.`,
-    )
-  const paths = logDirs.filter(({ broker, cordoned }) => broker === id && cordoned).map(({ path }) => path)
-  if (paths.length > 0 && !isCordoned(logDirs, id))
-    warnings.push(
-      `The cordon of broker ${id} replaces that of ${paths.join(', ')}. Set it again if you cancel the drain.`,
-    )
-  return warnings
+  if (length === 0) return []
+  return [
+    `${countOf(length, 'partition')} will have more replicas in one rack, because no other rack has a free broker. Add one, and balance the cluster.`,
+  ]
 }
 
 /** Nothing is copied without a leader, and a stopped broker may have the only complete replica. */

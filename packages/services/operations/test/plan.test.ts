@@ -172,8 +172,7 @@ describe('a balance plan for', () => {
 describe('a drain plan', () => {
   it('has a warning if it takes the last broker of a rack', () => {
     const brokers = ['a', 'a', 'b'].map((rack, id) => ({ ...broker(id, rack), host: 'h', port: 1, fenced: false }))
-    const warnings = (id: number) =>
-      drainWarnings({ brokers, logDirs: [] }, id, planDrain(id, brokers, topic([[0, 2]])))
+    const warnings = (id: number) => drainWarnings({ brokers }, planDrain(id, brokers, topic([[0, 2]])))
     expect(warnings(0)).toEqual([])
     expect(warnings(2)).toEqual([expect.stringContaining('1 partition will have more replicas in one rack')])
   })

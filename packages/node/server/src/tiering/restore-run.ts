@@ -9,7 +9,13 @@ import {
 } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { type Client, KafkaError, type RestoreReport } from '@millrace/client'
-import { restoreAttempt, restoredClusterRecords, restoreObstacle, type RestoreStep } from '@millrace/metadata'
+import {
+  isCordoned,
+  restoreAttempt,
+  restoredClusterRecords,
+  restoreObstacle,
+  type RestoreStep,
+} from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { brokerConfigValue, layered, storageLocation } from '@millrace/settings'
 import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
@@ -229,13 +235,15 @@ export class RestoreRun {
   }
 
   private tooFewBrokers({ topics }: RestorePlan): MillraceError | null {
-    const brokers = this.broker.image.brokers.size
+    const { image } = this.broker
+    const brokers = [...image.brokers.keys()].filter((id) => !isCordoned(image, id)).length
+    const cordoned = image.brokers.size - brokers
     const tooWide = topics.filter(({ replicationFactor }) => replicationFactor > brokers)
     const named = tooWide.find(({ topic }) => !isInternalTopic(topic)) ?? tooWide[0]
     if (named === undefined) return null
     return refusal(
-      `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${countOf(brokers, 'broker')}.`,
-      `Start more brokers, or add --max-replication-factor ${brokers}.`,
+      `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${countOf(brokers, 'broker')}${cordoned > 0 ? ` besides ${cordoned} cordoned` : ''}.`,
+      `${cordoned > 0 ? 'Uncordon' : 'Start'} more brokers, or add --max-replication-factor ${brokers}.`,
     )
   }
 

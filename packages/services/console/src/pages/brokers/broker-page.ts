@@ -1,6 +1,7 @@
 import { addressText, countText, html, type Markup, sizeText, speedText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { BrokerState, ClusterSnapshot, DirectoryState, TopicState } from '@millrace/diagnostics'
+import { parseList } from '@millrace/settings'
 import { shareBar } from '../../charts/share-bar.ts'
 import { linked } from '../overview/finding-line.ts'
 import { diskChart } from '../overview/charts.ts'
@@ -73,7 +74,10 @@ const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
   const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
-  return { version: valueOf('millrace.version'), isCordoned: valueOf('cordoned.log.dirs')?.trim() === '*' }
+  return {
+    version: valueOf('millrace.version'),
+    isCordoned: parseList(valueOf('cordoned.log.dirs') ?? '').includes('*'),
+  }
 }
 
 /** The worst finding about the broker, or that it runs. */

@@ -34,7 +34,7 @@ function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Mar
   if (made.plan.moves.length === 0 && purpose.kind === 'balance')
     return html`<p>Nothing to reassign: replicas, leaders and data are balanced.</p>
       <p class="bar foot">${close}</p>`
-  const warnings = purpose.kind === 'drain' ? drainWarnings(made.view, purpose.broker, made.plan) : []
+  const warnings = purpose.kind === 'drain' ? drainWarnings(made.view, made.plan) : []
   return html`<p>${effectOf(made, limitIn(request.query))}</p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)} ${loadTable(made)} ${movesTable(made.plan.moves)}
     ${formOf(made, request)}`

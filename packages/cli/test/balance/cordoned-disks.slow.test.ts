@@ -1,0 +1,55 @@
+import { cordon, uncordon } from '@millrace/operations'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { expect, it } from 'vitest'
+import { connectTo, run } from '../command.ts'
+
+const DISKS = { 'log.dirs': '/a,/b' }
+
+async function succeed(cluster: TestCluster, command: string): Promise<void> {
+  expect(await run([...command.split(' '), ...connectTo(cluster)])).toMatchObject({ code: 0 })
+}
+
+async function cordonedPaths({ client }: TestCluster, id: number): Promise<readonly string[]> {
+  return (await client.admin.logDirs.describe([id])).filter(({ cordoned }) => cordoned).map(({ path }) => path)
+}
+
+it('a cancelled drain keeps the cordons of single disks, unless they close the broker', async () => {
+  await using cluster = await createTestCluster({ nodes: 2, properties: DISKS })
+  await succeed(cluster, 'disk cordon 2 /b')
+  await succeed(cluster, 'cluster drain 2')
+  expect(await cordonedPaths(cluster, 2)).toEqual(['/a', '/b'])
+  for (const _ of [1, 2]) {
+    await succeed(cluster, 'cluster drain 2 --cancel')
+    await expect.poll(() => cordonedPaths(cluster, 2)).toEqual(['/b'])
+  }
+  await succeed(cluster, 'disk cordon 2 /a')
+  await succeed(cluster, 'cluster drain 2 --cancel')
+  await expect.poll(() => cordonedPaths(cluster, 2)).toEqual([])
+})
+
+it.each([
+  { source: 'static', value: '/b', dynamic: null },
+  { source: 'dynamic-broker', value: '/a', dynamic: '/a' },
+])('a $source cordon survives that of a stopped broker', async ({ dynamic, ...expected }) => {
+  const name = 'cordoned.log.dirs'
+  await using cluster = await createTestCluster({ nodes: 3, properties: { ...DISKS, [name]: '/b' } })
+  const { admin } = cluster.client
+  await admin.configs.alter([{ type: 'broker', name: '3', changes: { [name]: dynamic } }])
+  await cluster.stop(3)
+  await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(2)
+  expect([await cordon(cluster.client, 3), await uncordon(cluster.client, 3)]).toEqual([true, true])
+  await cluster.start(3)
+  expect((await admin.brokerConfigs(3)).find((one) => one.name === name)).toMatchObject(expected)
+})
+
+it('a drain avoids a broker with one failed and one cordoned disk', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, properties: DISKS })
+  const { admin } = cluster.client
+  await succeed(cluster, 'disk cordon 2 /a')
+  await admin.createTopic({ name: 't', assignments: [[1], [3], [3], [3]] })
+  cluster.breakFolder(2, '/b')
+  await admin.createTopic({ name: 'u', assignments: [[3, 2]] })
+  await expect.poll(async () => (await admin.logDirs.describe([2]))[1]?.error).not.toBeNull()
+  await succeed(cluster, 'cluster drain 1')
+  expect((await admin.describeTopic('t')).partitions[0]?.replicas).toEqual([3])
+})
