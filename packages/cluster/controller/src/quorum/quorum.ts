@@ -122,7 +122,8 @@ class QuorumNode implements Quorum {
   get hasChangedVoters(): boolean {
     const { controllers } = this
     const founders = this.#founders
-    if (controllers.length === 0) return false
+    if (this.#member?.driver.status.isStatic ?? true) return false
+    // Older releases drop the mark, so its absence alone proves nothing.
     return controllers.length !== founders.length || controllers.some(({ id }) => !founders.includes(id))
   }
 

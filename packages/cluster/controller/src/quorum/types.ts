@@ -112,7 +112,7 @@ export interface Quorum {
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
   /** All intended voters according to the log. Empty until a leader has recorded them, and if there was never more than one. */
   readonly controllers: readonly VoterAddress[]
-  /** Whether these are other nodes than the first voters. The oldest release cannot follow such a change. */
+  /** Whether an operator has added or removed voters with a command. The oldest release cannot follow such a change. */
   readonly hasChangedVoters: boolean
   /** The controllers, or else those that this node has heard of, with the addresses at which they are now as far as this node knows. */
   readonly currentControllers: readonly VoterAddress[]

@@ -114,8 +114,11 @@ describe('the addresses of the controllers', () => {
         await converge(group)
       }
       expect(group.member(5).applied).toContain('before')
+      // The oldest release grows in the same way, and must be admitted during its upgrade.
+      expect(group.member(1).quorum.hasChangedVoters).toBe(false)
       await remove(group, 5)
       await converge(group)
+      expect(group.member(1).quorum.hasChangedVoters).toBe(true)
       for (const id of [...FOUNDERS, 4]) group.kill(id)
       group.start()
       await group.commit('after')
