@@ -49,3 +49,16 @@ it('records with the timestamps of a late clock stay after it is corrected', asy
   await restart(partition, [1], MONTH_MS)
   for (const hours of [2, 2]) expect(await keysAfter(partition, hours * HOUR_MS)).toEqual(['a', 'a', 'a'])
 })
+
+it.each([
+  ['after the downtime expires on time', 0, []],
+  ['during the downtime expires after an hour', HOUR_MS, ['a', 'a', 'a']],
+])('with correct clocks, a record dated %s, without a warning', async (_, ageMs, kept) => {
+  const partition = await VirtualPartition.created('downtime', { 'retention.ms': '60000' })
+  await restart(partition, BROKERS, MONTH_MS)
+  expect(await partition.put('a', 'x', partition.cluster.hardware(1).clock.wallMs() - ageMs)).toBe(true)
+  expect(await keysAfter(partition, HOUR_MS / 6)).toEqual(kept)
+  await keysAfter(partition, HOUR_MS)
+  expect(await keysAfter(partition, HOUR_MS / 6)).toEqual([])
+  expect(partition.logged('dated in the future')).toBe(0)
+})

@@ -274,9 +274,10 @@ export class LogRetention implements RetentionQuery {
   }
 
   private warnOfFuture(timestamp: number, nowMs: number): void {
-    if (nowMs - this.warnedMs < WARN_AGAIN_MS) return
-    this.warnedMs = nowMs
     const { topic, partition, services } = this.log
+    // After downtime `nowMs` is behind for a while, and correct timestamps are ahead of it.
+    if (timestamp <= services.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
+    this.warnedMs = nowMs
     const date = new Date(timestamp)
     const newestRecord = Number.isNaN(date.getTime()) ? `${timestamp} ms` : date.toISOString()
     services.world.log.warn(
