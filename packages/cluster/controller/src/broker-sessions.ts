@@ -323,7 +323,7 @@ export class BrokerSessions implements SessionHandler {
   ): void {
     const committedIndex = this.parts.committed.index
     const controllers = flatAddresses(this.parts.quorum.controllers)
-    const clocks = this.parts.clocks.report(this.parts.machine.image)
+    const clocks = this.parts.clocks.reportTo(session, this.parts.machine.image)
     const { quorum, machine } = this.parts
     const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, DIRECTORY_MOVES_SINCE).length === 0
     // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.

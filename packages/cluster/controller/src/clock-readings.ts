@@ -4,6 +4,9 @@ import type { ClockReading, ClusterClocks } from '@millrace/rpc'
 
 /** How long a new controller waits for most brokers to start, and how long the reading of a fenced broker counts. */
 const GRACE_US = 30_000_000
+/** Each broker above this number lengthens the interval between reports, so that their traffic grows only linearly. */
+const FEW_BROKERS = 20
+const INTERVAL_PER_BROKER_US = 50_000
 
 /** Relays the clocks in the brokers' heartbeats to all brokers. The controller's own wall clock is one reading, and affects no other. */
 export class ClockReadings {
@@ -12,6 +15,7 @@ export class ClockReadings {
   private readonly sinceUs: number
   /** Brokers of older releases send no reading. */
   private readonly byBroker = new Map<number, { readonly reading: ClockReading | null; readonly atUs: number }>()
+  private readonly reportedUs = new WeakMap<object, number>()
 
   constructor(clock: Clock, nodeId: number) {
     this.clock = clock
@@ -21,6 +25,16 @@ export class ClockReadings {
 
   record(brokerId: number, reading: ClockReading | null): void {
     this.byBroker.set(brokerId, { reading, atUs: this.clock.monotonicUs() })
+  }
+
+  /** The report for a heartbeat response. If the session has had one recently, it is incomplete, and the broker keeps the previous one. */
+  reportTo(session: object, image: Pick<ClusterImage, 'brokers'>): ClusterClocks {
+    const nowUs = this.clock.monotonicUs()
+    const intervalUs = (this.byBroker.size - FEW_BROKERS) * INTERVAL_PER_BROKER_US
+    if (nowUs - (this.reportedUs.get(session) ?? -Infinity) < intervalUs) return { readings: [], incomplete: true }
+    const report = this.report(image)
+    if (!report.incomplete) this.reportedUs.set(session, nowUs)
+    return report
   }
 
   report({ brokers }: Pick<ClusterImage, 'brokers'>): ClusterClocks {

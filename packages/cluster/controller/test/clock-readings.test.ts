@@ -30,3 +30,23 @@ it('a new controller waits for most brokers, but not for good', () => {
   nowUs = 30_000_000
   expect(readings.report(image(false, true, true)).incomplete).toBe(false)
 })
+
+it.each([
+  [3, 30],
+  [300, 5],
+])('each of %i brokers gets %i reports a minute, and a new session gets one at once', (count, expected) => {
+  let nowUs = 0
+  const readings = new ClockReadings({ monotonicUs: () => nowUs, wallMs: () => 0 }, 1)
+  const cluster = image(...Array.from({ length: count }, () => false))
+  const session = {}
+  expect(readings.reportTo(session, cluster).incomplete).toBe(true)
+  for (const nodeId of cluster.brokers.keys()) readings.record(nodeId, { nodeId, wallMs: 0, establishedMs: 0 })
+  let reports = 0
+  for (; nowUs < 60_000_000; nowUs += 2_000_000) {
+    const report = readings.reportTo(session, cluster)
+    expect(report.readings).toHaveLength(report.incomplete ? 0 : count)
+    if (!report.incomplete) reports++
+  }
+  expect(reports).toBe(expected)
+  expect(readings.reportTo({}, cluster).readings).toHaveLength(count)
+})
