@@ -1,5 +1,5 @@
 import { ErrorCode, LIMITS, type Timer, type World } from '@millrace/base'
-import { balancerState, isLogDirCordoned } from '@millrace/metadata'
+import { balancerSettings, isLogDirCordoned } from '@millrace/metadata'
 import type { DirectoryAssignment } from '@millrace/rpc'
 import { brokerConfigValue, directoryPath, parseWhole } from '@millrace/settings'
 import type { Membership } from '../controller-link/membership.ts'
@@ -140,7 +140,8 @@ export class DiskMoves implements LogDirMoves {
     if (!membership.serving() || replicaSet.isFollowing) return
     for (const wanted of moveList.all()) this.advance(wanted)
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
-    if (moveList.size > 0 && this.futureReplicas().length > 0) return this.balancer.postpone()
+    // A copy that cannot be committed would take space and pause compaction for a whole rolling upgrade.
+    if (!membership.assignsDirectories || this.futureReplicas().length > 0) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)
     if (planned.length > 0) moveList.save(() => this.tickSoon())
@@ -244,7 +245,7 @@ export class DiskMoves implements LogDirMoves {
     const rate = parseWhole(brokerConfigValue(properties, 'replica.alter.log.dirs.io.max.bytes.per.second'))
     const areAutomatic = [...this.running.keys()].every(({ image }) => moveList.get(image)?.isAutomatic === true)
     return areAutomatic && this.balancer.isEnabled
-      ? Math.min(rate, balancerState(membership.image).bytesPerSecond)
+      ? Math.min(rate, balancerSettings(membership.image, config.properties).bytesPerSecond)
       : rate
   }
 }

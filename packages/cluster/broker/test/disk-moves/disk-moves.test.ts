@@ -1,5 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
+import { stateRecords } from '../../../metadata/src/balancer/stored.ts'
+import { configRecord } from '../../../metadata/src/snapshot.ts'
 import type { ReplicaSlice } from '../../src/index.ts'
 import { batchOf, SETTINGS } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
@@ -222,4 +224,48 @@ it('replicas that have moved at the same time survive a power failure', async ()
       partitions.map(() => [path, 1]),
     )
   }
+})
+
+describe('the balancer', () => {
+  /** Two replicas of about 6 kB are in `/data`, and none is in `/more`. */
+  async function uneven() {
+    const rig = await started('balancer')
+    const { cluster, configure } = rig
+    await configure('cordoned.log.dirs', '/more')
+    await cluster.topic('u', [[1]])
+    await cluster.answer((done) => cluster.named(1, 'u').append(batchOf(['u'.repeat(6_000)]), -1, done))
+    const settings = { enable: 'true', 'delay.ms': '0', 'disk.min.gap.bytes': '1000', 'bytes.per.second': '1024' }
+    cluster.controller.commit([
+      ...Object.entries(settings).map(([name, value]) =>
+        configRecord({ kind: 'broker', name: '' }, `auto.balance.${name}`, value),
+      ),
+      ...stateRecords(cluster.controller.image, {
+        status: { state: 'balanced', reason: null },
+        moves: new Map(),
+        lost: new Set(),
+        bytesPerSecond: 1024,
+      }),
+    ])
+    return { ...rig, uncordon: () => configure('cordoned.log.dirs', '') }
+  }
+
+  it('copies at auto.balance.bytes.per.second', async () => {
+    const { cluster, uncordon, futures, settled } = await uneven()
+    await uncordon()
+    await cluster.pass(3_000)
+    expect(futures()).toMatchObject([{ topic: 't', path: '/more' }])
+    expect(await settled()).toEqual(['/more'])
+  })
+
+  it('begins no move during a rolling upgrade, where it would only stop compaction', async () => {
+    const { cluster, uncordon, futures, settled } = await uneven()
+    cluster.controller.assignsDirectories = false
+    await cluster.pass(3_000)
+    await uncordon()
+    await cluster.pass(3_000)
+    expect(futures()).toEqual([])
+    cluster.controller.assignsDirectories = true
+    await cluster.pass(3_000)
+    expect(await settled()).toEqual(['/more'])
+  })
 })
