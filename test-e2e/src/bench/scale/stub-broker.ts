@@ -120,6 +120,9 @@ export class StubBroker {
     this.beat()
   }
 
+  /** A stub has nothing that expires. */
+  clocksReported(): void {}
+
   beat(): void {
     this.#session?.heartbeatSoon()
   }
