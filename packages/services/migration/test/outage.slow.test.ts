@@ -36,3 +36,26 @@ test('committed records of a copy can be read, also after a restart, when its so
   await inTransaction('next', () => Promise.resolve())
   await expect.poll(() => values(target)).toEqual(['later', 'next'])
 })
+
+test('a copy continues after an unclean election, although the log of its source starts within a batch', async () => {
+  const orders = { replicationFactor: 2, records: [{ value: 'first' }] }
+  await using source = await smallCluster({ nodes: 2, topics: { orders } })
+  await using target = await besides(source, 3)
+  const { admin } = target.client
+  await startMove(source.client, target.client, { topics: [] })
+  await expect.poll(() => values(target)).toEqual(['first'])
+  await admin.alterTopicConfigs('orders', { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
+  const { partitions } = await admin.describeTopic('orders')
+  const [leader = 0, follower = 0] = partitions[0]?.replicas ?? []
+  await target.inSync('orders')
+  await target.stop(follower)
+  await source.send('orders', [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
+  await source.client.admin.deleteRecords('orders', 0, 2)
+  await expect.poll(() => values(target)).toEqual(['b', 'c'])
+  // A later change of the metadata shows that the earlier ones are committed.
+  await admin.createTopic({ name: 'other', replicationFactor: 1 })
+  target.kill(leader)
+  await target.start(follower)
+  await source.send('orders', [{ value: 'd' }])
+  await expect.poll(() => values(target)).toEqual(['b', 'c', 'd'])
+})
