@@ -166,7 +166,12 @@ export class DiskMoves implements LogDirMoves {
     if (target === undefined) return 'the target directory is offline or was removed'
     if (slot.phase === 'offline') return 'the replica is offline'
     if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
-    return wanted.isAutomatic && !this.balancer.isEnabled ? 'automatic balancing was disabled' : null
+    if (!wanted.isAutomatic) return null
+    if (!this.balancer.isEnabled) return 'automatic balancing was disabled'
+    // Nobody watches this move, and it pauses compaction and further balancing.
+    return this.running.get(slot)?.isOutpaced === true
+      ? 'the copy does not catch up with the writes (raise auto.balance.bytes.per.second or the disk throttle)'
+      : null
   }
 
   private awaitArrival(wanted: WantedMove): void {

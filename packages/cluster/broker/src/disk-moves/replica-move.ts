@@ -14,6 +14,8 @@ const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
 /** If the last pass takes longer, the replica returns to its old log. */
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
+/** A copy catches up within this multiple of the log's size, unless the log is written at over 75% of the rate of the copy. */
+const TRANSFER_BUDGET_FACTOR = 4
 
 /** `interrupted`: it may be tried again. */
 export type MoveOutcome =
@@ -59,6 +61,7 @@ export class ReplicaMove implements SlotMove {
   /** Set once the attempt is given up. */
   private failure: MoveOutcome | null = null
   private timer: Timer | null = null
+  private budgetBytes: number
 
   constructor(deps: ReplicaMoveDeps, slot: ReplicaSlot, target: LogDirectory) {
     const { throttle } = deps
@@ -66,15 +69,26 @@ export class ReplicaMove implements SlotMove {
     this.slot = slot
     this.source = slot.found as FoundLog
     this.target = target
+    this.budgetBytes = TRANSFER_BUDGET_FACTOR * Math.max(this.source.log.sizeBytes, LAST_PASS_BYTES)
     this.copy = target.logs.copy(this.source.log, {
       acquire: (bytes, granted) =>
-        this.isSwitching ? throttle.bypass(bytes, granted) : throttle.acquire(bytes, granted),
+        this.isSwitching
+          ? throttle.bypass(bytes, granted)
+          : throttle.acquire(bytes, (grantedBytes) => {
+              this.budgetBytes -= grantedBytes
+              granted(grantedBytes)
+            }),
     })
     this.after(0, () => this.catchUp())
   }
 
   get isSwitching(): boolean {
     return this.phase === 'finishing' || this.phase === 'committing'
+  }
+
+  /** The copy has transferred a multiple of the log's initial size, and has not caught up. */
+  get isOutpaced(): boolean {
+    return this.phase === 'copying' && this.budgetBytes < 0
   }
 
   get copiedBytes(): number {

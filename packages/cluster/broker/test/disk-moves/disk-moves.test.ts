@@ -257,6 +257,25 @@ describe('the balancer', () => {
     expect(await settled()).toEqual(['/more'])
   })
 
+  it.each([
+    { bytesPerSecond: 100_000, path: '/more' },
+    { bytesPerSecond: 600_000, path: '/data' },
+  ])('ends a move at 400 kB/s in $path if $bytesPerSecond B/s are written', async ({ bytesPerSecond, path }) => {
+    const { cluster, uncordon, futures, settled } = await uneven()
+    const append = (topic: string, bytes: number) =>
+      cluster.answer((done) => cluster.named(1, topic).append(batchOf(['x'.repeat(bytes)]), -1, done))
+    cluster.controller.commit([configRecord({ kind: 'broker', name: '' }, 'auto.balance.bytes.per.second', '400000')])
+    for (const topic of ['t', 't', 'u', 'u']) await append(topic, 700_000)
+    await uncordon()
+    expect(await cluster.until(() => futures().length > 0)).toBe(true)
+    const isMoving = () => futures().some(({ topic }) => topic === 't')
+    for (let second = 0; second < 30 && isMoving(); second++) {
+      await append('t', bytesPerSecond)
+      await cluster.pass(1_000)
+    }
+    expect([isMoving(), await settled()]).toEqual([false, [path]])
+  })
+
   it('begins no move during a rolling upgrade, where it would only stop compaction', async () => {
     const { cluster, uncordon, futures, settled } = await uneven()
     cluster.controller.assignsDirectories = false
