@@ -61,3 +61,13 @@ it('the balancer fills a disk that was uncordoned', async () => {
   await cluster.client.admin.configs.alter([{ type: 'broker', name: '', changes }])
   await expect.poll(spread, { timeout: 20_000 }).toEqual([2, 2])
 })
+
+it('fails a drain whose disk is uncordoned meanwhile', async () => {
+  await disk('uncordon', '1', '/b')
+  await disk('throttle', '1', '100')
+  const draining = disk('drain', '1', '/a')
+  await expect.poll(async () => (await disk('list', '--replicas')).stdout, { timeout: 20_000 }).toMatch(/t-0 +arriving/)
+  await disk('uncordon', '1', '/a')
+  await disk('throttle', '1', 'off')
+  expect(await draining).toMatchObject({ code: 1, stderr: expect.stringContaining('has uncordoned it') })
+})

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   checkEmpty,
   type ClusterView,
+  cordonStates,
   drainOf,
   drainWarnings,
   emptyBroker,
@@ -16,7 +17,7 @@ import {
   votesOf,
   votesWithout,
 } from '@millrace/operations'
-import { sizeText } from '@millrace/base'
+import { MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
@@ -40,6 +41,8 @@ interface DrainOptions extends MoveOptions {
 const POLL_INTERVAL_MS = 500
 /** A broker is treated as stopped once it is missing from this many consecutive responses. */
 const STOPPED_POLLS = 5
+/** A broker learns of a changed cordon within this many polls. */
+const UNCORDON_POLLS = 10
 
 /** Moves all replicas and leaderships off a broker. */
 export async function drain(id: number, options: DrainOptions): Promise<void> {
@@ -147,11 +150,27 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
   const isOpen = await uncordon(client, id)
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
   if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)
+  await checkUncordoned(client, id)
   if (options.json === true) printJson({ event: 'open', broker: id })
   else print(`Broker ${id} accepts new partitions again.\n`)
   note('To move existing partitions to it: millrace cluster balance')
   if (await isObserver(client, id))
     note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)
+}
+
+/** Its file may cordon all its disks, or the others may have failed. */
+async function checkUncordoned(client: Client, id: number): Promise<void> {
+  for (let polls = 0; polls < UNCORDON_POLLS; polls++) {
+    if ((await cordonStates(client, [id])).get(id) !== true) return
+    await sleep(POLL_INTERVAL_MS)
+  }
+  throw new MillraceError(
+    'REQUEST_REFUSED',
+    `The drain is cancelled, but all online disks of broker ${id} are still cordoned.`,
+    {
+      fix: `Open one with: millrace disk uncordon ${id} PATH`,
+    },
+  )
 }
 
 /** Whether the node is a controller that could vote. Its removal may have been interrupted after it had lost its vote. */

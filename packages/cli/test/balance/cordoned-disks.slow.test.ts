@@ -53,3 +53,32 @@ it('a drain avoids a broker with one failed and one cordoned disk', async () => 
   await succeed(cluster, 'cluster drain 1')
   expect((await admin.describeTopic('t')).partitions[0]?.replicas).toEqual([3])
 })
+
+it.each(['cordon', 'drain'])(
+  'disk %s on a drained broker outlasts the drain, as does a static cordon',
+  async (verb) => {
+    const properties = { 'log.dirs': '/a,/b,/c', 'cordoned.log.dirs': '/c,/removed' }
+    await using cluster = await createTestCluster({ nodes: 2, properties })
+    await succeed(cluster, 'cluster drain 2')
+    await succeed(cluster, `disk ${verb} 2 /b`)
+    expect(await cordonedPaths(cluster, 2)).toEqual(['/a', '/b', '/c'])
+    await succeed(cluster, 'cluster drain 2 --cancel')
+    await expect.poll(() => cordonedPaths(cluster, 2)).toEqual(['/b', '/c'])
+  },
+)
+
+it('a disk command does not reopen a drained broker', async () => {
+  await using cluster = await createTestCluster({ nodes: 2, properties: DISKS })
+  await succeed(cluster, 'cluster drain 2')
+  const ended = await run(['disk', 'drain', '2', '/a', '--cancel', ...connectTo(cluster)])
+  expect(await cordonedPaths(cluster, 2)).toEqual(['/a', '/b'])
+  expect(ended).toMatchObject({ code: 1, stderr: expect.stringContaining('cluster drain 2 --cancel') })
+})
+
+it('a cancelled drain fails if a static cordon keeps the broker closed', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, properties: { ...DISKS, 'cordoned.log.dirs': '*' } })
+  const ended = await run(['cluster', 'drain', '1', '--cancel', ...connectTo(cluster)])
+  expect(ended).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining('disk uncordon 1') })
+  await succeed(cluster, 'disk uncordon 1 /a')
+  expect(await cordonedPaths(cluster, 1)).toEqual(['/b'])
+})

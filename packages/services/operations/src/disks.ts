@@ -7,6 +7,8 @@ const POLL_INTERVAL_MS = 250
 /** How long a broker may be unreachable, as in a restart. It continues its moves by itself. */
 const UNREACHABLE_TIMEOUT_MS = 300_000
 const CORDON_TIMEOUT_MS = 30_000
+/** How long a command waits for a broker that copies nothing. */
+const IDLE_TIMEOUT_MS = 300_000
 
 /** A replica that moves to `path`, another log directory of its broker. */
 export interface DiskMove extends LogDirMove {
@@ -40,20 +42,39 @@ export class BrokerDisks {
   /** Closes a directory to new replicas, or opens it. Resolves when the broker shows the change. Other cordons stay, also those of its file. */
   async setCordon(path: string, { cordoned }: { readonly cordoned: boolean }): Promise<void> {
     const deadline = performance.now() + CORDON_TIMEOUT_MS
-    for (
-      let disks = await this.describe();
-      findDisk(disks, path).cordoned !== cordoned;
-      disks = await this.describe()
-    ) {
+    for (;;) {
+      const disks = await this.describe()
+      const changed = findDisk(disks, path).path
+      const items = await this.cordons(disks)
+      if (!cordoned && items.includes('*'))
+        throw refusal(
+          `${changed} stays cordoned, because broker ${this.broker} is drained or cordoned as a whole.`,
+          `Uncordon the broker first: millrace cluster drain ${this.broker} --cancel`,
+        )
+      if (items.includes(changed) === cordoned) return
       if (performance.now() > deadline)
         throw refusal(`Broker ${this.broker} has not applied ${CORDON}.`, 'Check it with: millrace doctor')
-      const changed = findDisk(disks, path)
-      const paths = disks.filter((disk) => (disk === changed ? cordoned : disk.cordoned)).map((disk) => disk.path)
-      await this.admin.configs.alter([
-        { type: 'broker', name: String(this.broker), changes: { [CORDON]: paths.join() } },
-      ])
+      const value = (cordoned ? [...items, changed] : items.filter((item) => item !== changed)).join()
+      await this.admin.configs.alter([{ type: 'broker', name: String(this.broker), changes: { [CORDON]: value } }])
       await sleep(POLL_INTERVAL_MS)
     }
+  }
+
+  /** The cordoned paths. For a drained broker: `*`, and the paths that stay cordoned if the drain is cancelled. */
+  private async cordons(disks: readonly LogDir[]): Promise<readonly string[]> {
+    const resource = { type: 'broker', name: String(this.broker) } as const
+    const [entries] = await this.admin.configs.describe([resource], { synonyms: true, documentation: false })
+    const layers = entries?.find(({ name }) => name === CORDON)?.synonyms ?? []
+    const items = (source: string): readonly string[] | undefined =>
+      layers
+        .find((layer) => layer.source === source)
+        ?.value?.trim()
+        .split(/\s*,\s*/)
+        .map(directoryPath)
+    const [dynamic, inFile = []] = [items('dynamic-broker'), items('static')]
+    const named = dynamic === undefined || dynamic.join() === '*' ? inFile : dynamic.filter((item) => item !== '*')
+    const paths = disks.map(({ path }) => path).filter((path) => named.includes(path) || named.includes('*'))
+    return dynamic?.includes('*') === true ? ['*', ...paths] : paths
   }
 
   /** Starts the moves and waits for them. Rejects unless each replica is in its target afterwards, or has left the broker. */
@@ -61,6 +82,7 @@ export class BrokerDisks {
     await this.admin.logDirs.move(moves)
     const bytes = moves.reduce((sum, move) => sum + move.bytes, 0)
     let progress = { replicas: moves.length, movedReplicas: 0, bytes, copiedBytes: 0, isBrokerReachable: true }
+    const checkProgress = progressCheck()
     for (;;) {
       const disks = await this.awaitBroker(() => report({ ...progress, isBrokerReachable: false }))
       const [current, future] = [locate(disks, 'current'), locate(disks, 'future')]
@@ -73,6 +95,7 @@ export class BrokerDisks {
       progress = { ...progress, movedReplicas: moves.length - open.length, copiedBytes: bytes - missingBytes }
       report(progress)
       if (open.length === 0) return
+      checkProgress(open, future)
       await sleep(POLL_INTERVAL_MS)
     }
   }
@@ -85,6 +108,11 @@ export class BrokerDisks {
     for (;;) {
       const disks = await this.awaitBroker(() => {})
       const moves = planDiskDrain(disks, path)
+      if (!findDisk(disks, path).cordoned)
+        throw refusal(
+          `The drain of ${path} was cancelled: another client has uncordoned it.`,
+          `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${path}`,
+        )
       if (findDisk(disks, path).replicas.length === 0) return moved
       // What is left are copies on their way here, which the broker gives up.
       await (moves.length === 0 ? sleep(POLL_INTERVAL_MS) : this.move(moves, report))
@@ -131,7 +159,7 @@ export class BrokerDisks {
 
 /** The log directory with this path. Throws if the broker has none. */
 export function findDisk(disks: readonly LogDir[], path: string): LogDir {
-  const disk = disks.find((one) => one.path === path.replace(/(.)\/+$/, '$1'))
+  const disk = disks.find((one) => one.path === directoryPath(path))
   if (disk !== undefined) return disk
   throw refusal(
     `Broker ${disks[0]?.broker} has no log directory ${path}.`,
@@ -170,7 +198,9 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
       replicas: disk.replicas.length,
     }))
   const fix = `Add or uncordon a disk, or move partitions to other brokers with: millrace cluster drain ${broker}`
-  if (targets.length === 0) throw refusal(`Broker ${broker} has no other log directory that takes replicas.`, fix)
+  // A drained broker has no open directory, and needs none.
+  if (disks.length === 1 || (targets.length === 0 && source.replicas.length > 0))
+    throw refusal(`Broker ${broker} has no other log directory that takes replicas.`, fix)
   const replicas = source.replicas.filter(({ moving }) => !moving).sort((a, b) => b.bytes - a.bytes)
   return replicas.map(({ topic, partition, bytes }) => {
     const copy = future.get(key({ topic, partition }))
@@ -189,6 +219,21 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
 
 type Locations = ReadonlyMap<string, { readonly path: string; readonly bytes: number }>
 
+/** Returns a check that throws if no copy of the broker changes for long. All count, because a move may be queued behind others. */
+function progressCheck(): (open: readonly DiskMove[], copies: Locations) => void {
+  let last = { state: '', sinceMs: 0 }
+  return (open, copies) => {
+    const state = `${copies.size}/${[...copies.values()].reduce((sum, { bytes }) => sum + bytes, 0)}`
+    if (state !== last.state) last = { state, sinceMs: performance.now() }
+    if (performance.now() - last.sinceMs <= IDLE_TIMEOUT_MS) return
+    const first = open[0] as DiskMove
+    throw refusal(
+      `Broker ${first.broker} has copied nothing for ${IDLE_TIMEOUT_MS / 60_000} minutes, with ${countOf(open.length, 'replica')} left, such as ${key(first)}.`,
+      'A move waits while its replica is quarantined or has no leader, and during an upgrade. Check with "millrace doctor", and run the command again.',
+    )
+  }
+}
+
 function locate(disks: readonly LogDir[], kind: 'current' | 'future'): Locations {
   return new Map(
     disks.flatMap(({ path, replicas }) =>
@@ -197,6 +242,10 @@ function locate(disks: readonly LogDir[], kind: 'current' | 'future'): Locations
         .map((one) => [key(one), { path, bytes: one.bytes }] as const),
     ),
   )
+}
+
+function directoryPath(text: string): string {
+  return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
 }
 
 function key({ topic, partition }: TopicPartition): string {
