@@ -42,8 +42,7 @@ export class LogStartCommits {
   raise(offset: number): void {
     const { deletedEnd, machine, settings } = this.replica
     // Each leader of a mirror topic gets the offset from the source. It can lie within a batch, where a restarted copy could not continue.
-    const followsSource = settings.mirror !== null && !settings.config.remoteStorageEnable
-    if (offset <= deletedEnd || followsSource) return
+    if (offset <= deletedEnd || settings.mirror !== null) return
     this.unsupportedEnd = 0
     const { leaderEpoch } = machine
     if (this.next?.leaderEpoch !== leaderEpoch || this.next.startOffset < offset)
