@@ -8,8 +8,7 @@ export interface CopyOptions {
 
 /** The copy of a log in another log directory. Only one of `catchUp` and `finish` may run at a time. */
 export interface LogCopy<Log> {
-  /** The bytes of records that were copied, and those that are still to be copied. */
-  readonly sizeBytes: number
+  /** The bytes of records that are still to be copied. */
   readonly missingBytes: number
   /** Copies and syncs what the source has now. It may be called again after success, and after a shortage other than ENOSPC. */
   catchUp(done: Done<void>): void

@@ -97,7 +97,7 @@ export class DiskMoves implements LogDirMoves {
         return []
       const { topic, partition, sizeBytes: totalBytes, endOffset, logStart } = slot.found.log
       const move = this.running.get(slot)
-      const sizeBytes = move?.target === target ? Math.min(move.copiedBytes, totalBytes) : 0
+      const sizeBytes = move?.target === target ? move.copiedBytes : 0
       const lag = Math.ceil((endOffset - logStart) * (1 - sizeBytes / Math.max(totalBytes, 1)))
       return [{ path: target.path, topic, partition, sizeBytes, lag }]
     })

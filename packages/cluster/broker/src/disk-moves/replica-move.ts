@@ -91,8 +91,9 @@ export class ReplicaMove implements SlotMove {
     return this.phase === 'copying' && this.budgetBytes < 0
   }
 
+  /** Without the segments that the source has deleted since. */
   get copiedBytes(): number {
-    return this.copy.sizeBytes
+    return this.source.log.sizeBytes - this.copy.missingBytes
   }
 
   /** Gives the attempt up. It still succeeds if the controller has already assigned the target and nothing else is possible. */

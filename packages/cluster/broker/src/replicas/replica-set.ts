@@ -315,7 +315,9 @@ export class ReplicaSet implements ReplicaOwner {
   private isLeftByMove({ log }: FoundLog): boolean {
     const slot = this.slots.get(log.topicId, log.partition)
     if (slot === undefined || this.moveList.get(log) === undefined) return false
-    return slot.replica?.directory.directoryId === assignedDirectory(slot.image, this.nodeId)
+    if (slot.replica?.directory.directoryId !== assignedDirectory(slot.image, this.nodeId)) return false
+    // The assigned log can be the older one, if it was restored from a backup.
+    return slot.replica.log.endOffset >= log.endOffset
   }
 
   // Failures.

@@ -145,6 +145,22 @@ describe('a throttled move', () => {
   })
 })
 
+it('a copy keeps showing progress after segments that it has copied are deleted', async () => {
+  const { cluster, move, configure, futures } = await started('shrinking')
+  cluster.controller.commit([configRecord({ kind: 'topic', name: 't' }, 'segment.bytes', '1048576')])
+  await configure(RATE, '20000')
+  for (const bytes of [900_000, 800_000])
+    await cluster.answer((done) => cluster.named(1, 't').append(batchOf(['x'.repeat(bytes)]), -1, done))
+  await move('/more')
+  await cluster.pass(60_000)
+  await cluster.answer((done) => cluster.named(1, 't').deleteRecords(11, done))
+  await cluster.pass(5_000)
+  expect(cluster.named(1, 't').log.sizeBytes).toBeLessThan(900_000)
+  const [before] = futures()
+  await cluster.pass(5_000)
+  expect(futures()[0]?.sizeBytes).toBeGreaterThan(before?.sizeBytes ?? Infinity)
+})
+
 it('a move that is cancelled while the controller decides ends in the source', async () => {
   const { cluster, move, settled, write } = await started('late')
   await cluster.pass(1_000)
@@ -202,6 +218,32 @@ it('the assignment is corrected if the log is in another directory', async () =>
   await cluster.pass(3_000)
   expect(await settled()).toEqual(['/data'])
 })
+
+it.each(['/more', '/data'])(
+  'a log newer than the restored source and metadata is kept if it is wanted in %s',
+  async (path) => {
+    const { cluster, move, settled, write, configure, folders } = await started('restored')
+    const { directoryId } = cluster.named(1, 't').directory
+    await configure(RATE, '1000')
+    await move('/more')
+    const backup = cluster.backup(1)
+    await settled()
+    await write(3)
+    await move(path)
+    const { brokerEpoch } = cluster.broker(1).status()
+    const { topicId, leaderEpoch } = cluster.controller.partition('t')
+    const assignments = [{ topicId, partition: 0, leaderEpoch, directoryId }]
+    await cluster.pass(100)
+    cluster.controller.decide({ kind: 'reportDisks', brokerId: 1, brokerEpoch, logDirs: [], assignments })
+    cluster.kill(1)
+    const mount = cluster.hardware(1).storage.unmount('/more')
+    backup.restore()
+    mount?.()
+    cluster.start(1)
+    expect(await settled()).toEqual(['/data'])
+    expect(folders('/more/stray')).toHaveLength(1)
+  },
+)
 
 it('replicas that have moved at the same time survive a power failure', async () => {
   const { cluster, settled } = await started('parallel')

@@ -37,7 +37,6 @@ interface FileState {
  * truncation, retention and compaction need not know of it. The files are in `future-replicas/` until they are complete, and startup empties that.
  */
 export class FileLogCopy implements LogCopy<PartitionLog> {
-  sizeBytes = 0
   private readonly source: SegmentedLog
   private readonly target: PartitionDirServices & { readonly dirs: PartitionDirs }
   private readonly options: CopyOptions
@@ -211,11 +210,9 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   }
 
   private remove(name: string, done: Done<void>): void {
-    const old = this.copied.get(name)
-    if (old === undefined) return done(null)
+    if (!this.copied.has(name)) return done(null)
     this.target.world.disk.remove(`${this.dir}/${name}`, (error) => {
       if (error !== null && error.code !== 'ENOENT') return done(error)
-      if (holdsRecords(name)) this.sizeBytes -= old.size
       this.copied.delete(name)
       done(null)
     })
@@ -267,7 +264,6 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           if (rejected !== null) return ended(rejected)
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
-          if (records !== null) this.sizeBytes += bytes.length
           if (copy.size % SYNC_BYTES < bytes.length) this.sync(to, ended)
           else ended(null)
         })
