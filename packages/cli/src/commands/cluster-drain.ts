@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   checkEmpty,
+  checkUncordoned,
   type ClusterView,
-  cordonStates,
   drainOf,
   drainWarnings,
   emptyBroker,
@@ -17,7 +17,7 @@ import {
   votesOf,
   votesWithout,
 } from '@millrace/operations'
-import { MillraceError, sizeText } from '@millrace/base'
+import { sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
@@ -41,8 +41,6 @@ interface DrainOptions extends MoveOptions {
 const POLL_INTERVAL_MS = 500
 /** A broker is treated as stopped once it is missing from this many consecutive responses. */
 const STOPPED_POLLS = 5
-/** A broker learns of a changed cordon within this many polls. */
-const UNCORDON_POLLS = 10
 
 /** Moves all replicas and leaderships off a broker. */
 export async function drain(id: number, options: DrainOptions): Promise<void> {
@@ -156,21 +154,6 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
   note('To move existing partitions to it: millrace cluster balance')
   if (await isObserver(client, id))
     note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)
-}
-
-/** Its file may cordon all its disks, or the others may have failed. */
-async function checkUncordoned(client: Client, id: number): Promise<void> {
-  for (let polls = 0; polls < UNCORDON_POLLS; polls++) {
-    if ((await cordonStates(client, [id])).get(id) !== true) return
-    await sleep(POLL_INTERVAL_MS)
-  }
-  throw new MillraceError(
-    'REQUEST_REFUSED',
-    `The drain is cancelled, but all online disks of broker ${id} are still cordoned.`,
-    {
-      fix: `Open one with: millrace disk uncordon ${id} PATH`,
-    },
-  )
 }
 
 /** Whether the node is a controller that could vote. Its removal may have been interrupted after it had lost its vote. */

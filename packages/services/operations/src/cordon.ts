@@ -1,11 +1,14 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, MillraceError } from '@millrace/base'
 import { type ConfigChange, findAuthorizationError, KafkaError, type LogDir } from '@millrace/client'
-import { type AdminClient, isCordoned, LONG_TIMEOUT, runningBrokers, succeededItems } from './cluster-view.ts'
+import { type AdminClient, isCordoned, LONG_TIMEOUT, pause, runningBrokers, succeededItems } from './cluster-view.ts'
 
 const CORDON = 'cordoned.log.dirs'
 const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
 /** Apache Kafka changes the settings of a broker only through that broker, so the client keeps trying to reach one that is down. */
 const STOPPED_TIMEOUT = { timeoutMs: 10_000 }
+const POLL_INTERVAL_MS = 500
+/** A broker learns of a changed cordon within this many polls. */
+const UNCORDON_POLLS = 10
 
 /**
  * Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot do that now.
@@ -19,6 +22,17 @@ export async function cordon(client: AdminClient, id: number): Promise<boolean> 
 export async function uncordon(client: AdminClient, id: number): Promise<boolean> {
   const isRunning = (await runningBrokers(client.admin)).includes(id)
   return setCordon(client, id, isRunning ? await remainingPaths(client, id) : { subtract: '*' })
+}
+
+/** Throws if a broker stays closed after {@link uncordon}: its file may cordon all its disks, or the others may have failed. */
+export async function checkUncordoned(client: AdminClient, id: number): Promise<void> {
+  for (let polls = 0; polls < UNCORDON_POLLS; polls++) {
+    if ((await cordonStates(client, [id])).get(id) !== true) return
+    await pause(client, POLL_INTERVAL_MS)
+  }
+  throw new MillraceError('REQUEST_REFUSED', `All online disks of broker ${id} are still cordoned.`, {
+    fix: `Open one with: millrace disk uncordon ${id} PATH`,
+  })
 }
 
 /** The dynamic cordon without `*`. Null if it names no path, or all of them, which would keep the broker closed. */

@@ -1,7 +1,7 @@
 export { BrokerDisks, type DiskMove, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMove } from './disks.ts'
 export { type AdminClient, type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
-export { cordon, cordonStates, uncordon } from './cordon.ts'
+export { checkUncordoned, cordon, cordonStates, uncordon } from './cordon.ts'
 export { drainOf, drainWarnings, rejectHidden, rejectStuck } from './drain.ts'
 export { checkEmpty, emptyBroker } from './empty-broker.ts'
 export {

@@ -41,8 +41,8 @@ afterAll(async () => {
   await cluster.close()
 })
 
-async function read(address: string): Promise<string> {
-  const text = await (await fetch(`${console.url}${address}`, { headers: { accept: 'text/html' } })).text()
+async function read(address: string, { url } = console): Promise<string> {
+  const text = await (await fetch(`${url}${address}`, { headers: { accept: 'text/html' } })).text()
   return text.slice(text.indexOf('<main'))
 }
 
@@ -56,12 +56,16 @@ async function readPlan(address: string): Promise<string> {
 }
 
 /** Sends the form that a page has for a change, as it is. */
-async function submit(page: string, action: string): Promise<{ readonly status: number; readonly words: string }> {
+async function submit(
+  page: string,
+  action: string,
+  { url } = console,
+): Promise<{ readonly status: number; readonly words: string }> {
   expect(page).toContain(`action="${action}"`)
   const form = page.slice(page.indexOf(`action="${action}"`))
   const fields = Array.from(form.slice(0, form.indexOf('</form>')).matchAll(/name="(\w+)" value="([^"]*)"/g))
   const body = new URLSearchParams(Object.fromEntries(fields.map(([, name = '', value = '']) => [name, value])))
-  const answer = await fetch(`${console.url}${action}`, { method: 'POST', body, headers: { accept: 'text/html' } })
+  const answer = await fetch(`${url}${action}`, { method: 'POST', body, headers: { accept: 'text/html' } })
   return { status: answer.status, words: wordsIn(await answer.text()) }
 }
 
@@ -119,6 +123,20 @@ it('empties a broker that has got its first partition since the plan', async () 
   await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
   await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)
   expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
+})
+
+it('does not report a broker as uncordoned if its file keeps it closed', async () => {
+  await using closed = await createTestCluster({ nodes: 1, properties: { 'cordoned.log.dirs': '*' } })
+  const other = await startConsole({
+    cluster: { client: createClient(closed.connection), nodes: null, entrance: { kind: 'open', mayChange: true } },
+    watch: { ...view(snapshot({ brokers: [broker(1)] })), start: () => undefined, stop: () => undefined },
+    log: new MemoryLogger(),
+    host: '127.0.0.1',
+    port: 0,
+  })
+  onTestFinished(() => other.close())
+  const { words } = await submit(await read('/brokers/1', other), '/brokers/1/open', other)
+  expect(words).toContain('millrace disk uncordon 1')
 })
 
 it('begins one of two plans that are sent at the same time', async () => {

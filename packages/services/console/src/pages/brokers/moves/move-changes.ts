@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countOf } from '@millrace/base'
-import { cancelMoves, uncordon } from '@millrace/operations'
+import { cancelMoves, checkUncordoned, uncordon } from '@millrace/operations'
 import type { ConsoleCluster } from '../../../cluster.ts'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { addressOf, type Change, type ChangeRequest, type Changed, Refusal } from '../../page.ts'
@@ -37,6 +37,7 @@ const open: Change = {
     const broker = brokerIn(request)
     if (!(await uncordon(request.visitor.client, broker)))
       throw new Refusal(409, `Broker ${broker} could not be uncordoned.`, 'Try again when it is running.')
+    await checkUncordoned(request.visitor.client, broker)
     forgetPlans(request.visitor)
     const message = `Broker ${broker} is uncordoned. To move existing partitions to it, balance the cluster.`
     return { message, to: addressOf(['brokers', String(broker)]) }
