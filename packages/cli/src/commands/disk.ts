@@ -3,6 +3,7 @@ import type { Client, LogDir } from '@millrace/client'
 import { BrokerDisks, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMove } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
+import { undrainedNodes } from '../nodes/shared-disks.ts'
 import { note, print, printJson, printTable } from '../output.ts'
 
 const PROGRESS_INTERVAL_MS = 2_000
@@ -92,7 +93,7 @@ export async function drainDisk(
 ): Promise<void> {
   if (options.dryRun === true && options.cancel === true)
     throw new UsageError('--cancel cannot be combined with --dry-run.', 'Use one of them.')
-  await withBroker(broker, options, async (disks) => {
+  await withBroker(broker, options, async (disks, client) => {
     const before = await disks.describe()
     const { path } = findDisk(before, named)
     if (options.dryRun === true) return printDrainPlan(before, path, options)
@@ -104,8 +105,17 @@ export async function drainDisk(
     }
     const moves = await disks.drain(path, progressPrinter(options))
     const movedBytes = moves.reduce((sum, { bytes }) => sum + bytes, 0)
-    const text = `${path} of broker ${broker} has no replicas: ${moves.length} moved, ${sizeText(movedBytes)} copied. It can be removed from log.dirs.`
-    printResult(options, { event: 'drained', broker, path, movedReplicas: moves.length, movedBytes }, text)
+    const undrainedBrokers = await undrainedNodes(client, { broker, path })
+    const advice =
+      undrainedBrokers.length === 0
+        ? 'It can be removed from log.dirs.'
+        : `Do not remove the disk before you have drained it on the other brokers of this machine: ${undrainedBrokers.join(', ')}.`
+    const text = `${path} of broker ${broker} has no replicas: ${moves.length} moved, ${sizeText(movedBytes)} copied. ${advice}`
+    printResult(
+      options,
+      { event: 'drained', broker, path, movedReplicas: moves.length, movedBytes, undrainedBrokers },
+      text,
+    )
     note(
       `If ${path}/__cluster_metadata exists, move it into the first remaining log directory while the node is stopped.`,
     )

@@ -1,15 +1,13 @@
 import { type Address, addressText, MillraceError, propertyText, USUAL_NODE_BYTES } from '@millrace/base'
 import { ownResources, type Resources } from '@millrace/runtime/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
+import { CORDONED_LOG_DIRS, parseList } from '@millrace/settings'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { ID_DISTANCE, NODES_DIRECTORY } from './shared-disks.ts'
 
-/** The ids of the nodes of one machine differ by this number, so the ids in the files of the machines must be smaller. */
-const ID_DISTANCE = 1_000
 const PORT_DISTANCE = 100
 const MAX_NODES = 64
-/** The subdirectory of a log directory that holds the log directories of the additional nodes. */
-const NODES_DIRECTORY = 'nodes'
 
 /** One of several nodes that run with the same properties file. */
 export interface MachineNode {
@@ -69,6 +67,7 @@ function further(config: NodeConfig, at: number): readonly string[] {
   const { nodeId, listeners, logDirs, metadataDir, properties, peer } = config
   const id = nodeId + at * ID_DISTANCE
   const dir = (path: string): string => propertyText(join(path, NODES_DIRECTORY, String(id)))
+  const cordons = parseList(properties.get(CORDONED_LOG_DIRS) ?? '').map((item) => (item === '*' ? item : dir(item)))
   const peerName = properties.get('peer.listener.name')
   const all = [...listeners, ...(peerName === undefined ? [] : [{ name: peerName, ...peer }])]
   const text = (of: 'bind' | 'advertised'): string =>
@@ -82,6 +81,7 @@ function further(config: NodeConfig, at: number): readonly string[] {
     `listeners=${text('bind')}`,
     `advertised.listeners=${text('advertised')}`,
     `log.dirs=${logDirs.map(dir).join(',')}`,
+    ...(cordons.length > 0 ? [`${CORDONED_LOG_DIRS}=${cordons.join(',')}`] : []),
     ...(properties.has('metadata.log.dir') ? [`metadata.log.dir=${dir(metadataDir)}`] : []),
   ]
 }

@@ -55,6 +55,15 @@ describe('the nodes of one machine', () => {
     expect(new Set([...ports, 8080]).size).toBe(7)
   })
 
+  it.each([
+    { inFile: '/b/', derived: '/b/nodes/1002' },
+    { inFile: '*', derived: '*' },
+  ])('share the cordon $inFile of the file', ({ inFile, derived }) => {
+    const file = settings(`cordoned.log.dirs=${inFile}`)
+    const nodes = machineNodes(read(...file), 2).map(({ overrides }) => read(...file, ...overrides))
+    expect(nodes.map(({ properties }) => properties.get('cordoned.log.dirs'))).toEqual([inFile, derived])
+  })
+
   it('have one schema registry, at the port that the file says', () => {
     const file = settings('schema.registry.listener=:8081')
     const nodes = machineNodes(read(...file), 2).map(({ overrides }) => read(...file, ...overrides))
