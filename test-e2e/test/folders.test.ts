@@ -89,7 +89,10 @@ describe('a node whose log directory was wiped', () => {
     expect(await readAll(cluster, view, REPLICATED)).toEqual(values)
     const range = { from: 0, to: NUMBER_OF_RECORDS }
     const survivor = cluster.nodes.find(({ id }) => id !== victim.id) as NodeProcess
-    expect(batchesOnDisk(victim.data, REPLICATED, range)).toEqual(batchesOnDisk(survivor.data, REPLICATED, range))
+    const copied = (): string[] => batchesOnDisk(victim.data, REPLICATED, range)
+    // A replica is in sync when its journal has the records. Its segment file gets them a moment later.
+    await expect.poll(copied, { timeout: 30_000 }).toHaveLength(NUMBER_OF_RECORDS)
+    expect(copied()).toEqual(batchesOnDisk(survivor.data, REPLICATED, range))
   })
 
   it('is a voter again, with a new directory id', async () => {
