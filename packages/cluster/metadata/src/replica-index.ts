@@ -24,7 +24,7 @@ export class ReplicaIndex {
     preferred: new KeySets(),
     displaced: new KeySets(),
   }
-  private readonly byDirectory = new KeySets<Uuid>()
+  private readonly directoryCounts = new Map<Uuid, number>()
   private readonly byCondition = new KeySets<PartitionCondition>()
 
   /** `old` is null for a new partition, and `next` for a deleted one. */
@@ -37,7 +37,7 @@ export class ReplicaIndex {
       for (const broker of after) if (!before.includes(broker)) replica.move(key, undefined, broker)
       preferred.move(key, before[0], after[0])
     }
-    this.moveDirectories(key, old?.directories ?? NO_DIRECTORIES, next?.directories ?? NO_DIRECTORIES)
+    this.recountDirectories(old?.directories ?? NO_DIRECTORIES, next?.directories ?? NO_DIRECTORIES)
     displaced.move(key, displacedBroker(old), displacedBroker(next))
     for (const [condition, holds] of CONDITIONS)
       this.byCondition.move(
@@ -47,17 +47,25 @@ export class ReplicaIndex {
       )
   }
 
-  private moveDirectories(key: number, before: readonly Uuid[], after: readonly Uuid[]): void {
+  private recountDirectories(before: readonly Uuid[], after: readonly Uuid[]): void {
     if (before === after) return
-    for (const id of before) if (!after.includes(id)) this.byDirectory.move(key, id, undefined)
-    for (const id of after) if (id !== UNASSIGNED && !before.includes(id)) this.byDirectory.move(key, undefined, id)
+    for (const id of after) this.countDirectory(id, 1)
+    for (const id of before) this.countDirectory(id, -1)
   }
 
-  /** Deletes a range of keys, at a cost that depends on the number of brokers and hardly on the range. */
-  deleteRange(from: number, to: number): void {
+  private countDirectory(id: Uuid, change: number): void {
+    if (id === UNASSIGNED) return
+    const count = this.replicasIn(id) + change
+    if (count === 0) this.directoryCounts.delete(id)
+    else this.directoryCounts.set(id, count)
+  }
+
+  /** Deletes partitions whose keys are consecutive. Each set is changed once, however many they are. */
+  deleteRange(from: number, partitions: readonly PartitionImage[]): void {
+    const to = from + partitions.length
     for (const role of ROLES) this.byRole[role].deleteRange(from, to)
     this.byCondition.deleteRange(from, to)
-    this.byDirectory.deleteRange(from, to)
+    for (const { directories } of partitions) this.recountDirectories(directories, NO_DIRECTORIES)
   }
 
   ofBroker(role: BrokerRole, broker: number): SortedKeys | undefined {
@@ -69,7 +77,7 @@ export class ReplicaIndex {
   }
 
   replicasIn(directory: Uuid): number {
-    return this.byDirectory.get(directory)?.size ?? 0
+    return this.directoryCounts.get(directory) ?? 0
   }
 
   replicasOn(broker: number): number {
@@ -85,7 +93,7 @@ export class ReplicaIndex {
     const copy = new ReplicaIndex()
     for (const role of ROLES) copy.byRole[role].copyFrom(this.byRole[role])
     copy.byCondition.copyFrom(this.byCondition)
-    copy.byDirectory.copyFrom(this.byDirectory)
+    for (const [id, count] of this.directoryCounts) copy.directoryCounts.set(id, count)
     return copy
   }
 }

@@ -82,7 +82,7 @@ export class TopicTable {
   removeTopic(topicId: Uuid): string {
     const topic = this.existing(topicId)
     const first = keyOf(topic, 0)
-    if (topic.size > SMALL_TOPIC) this.index.deleteRange(first, first + topic.size)
+    if (topic.size > SMALL_TOPIC) this.index.deleteRange(first, topic.partitions)
     else for (const old of topic.partitions) this.index.update(first + old.partition, old, null)
     this.partitionCount -= topic.size
     this.topics.remove(topic)
