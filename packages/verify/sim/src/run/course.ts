@@ -45,6 +45,6 @@ export function courseOf(plan: Plan, { schedule, network, random, ...rest }: Cou
   const parts = () => ({ ...rest, bench: { schedule, network, random: random.fork('lasting') } })
   if (plan.lasting !== undefined) return new LastingRun({ ...parts(), plan: plan.lasting })
   if (plan.consumers !== undefined) return new ConsumersRun({ ...parts(), plan: plan.consumers })
-  if (plan.tiered !== undefined) return new TieredRun({ ...parts(), plan: plan.tiered })
+  if (plan.tiered !== undefined) return new TieredRun({ ...parts(), plan: plan.tiered, founders: plan.nodes })
   return plan.queues === undefined ? null : new QueuesRun({ ...parts(), plan: plan.queues })
 }

@@ -28,6 +28,7 @@ const CACHE_LOOK_US = 300_000
 
 export interface TieredParts {
   readonly plan: TieredPlan
+  readonly founders: readonly { readonly wallOffsetMs: number }[]
   readonly bench: Bench
   readonly cluster: Cluster
   readonly invariants: Invariants
@@ -116,7 +117,7 @@ export class TieredRun {
     this.bucket.heal()
     await judge.waitUntil('liveness', () => this.unfinished() ?? unsettled(cluster.nodes, []))
     await judge.waitUntil('transactions-end', () => invariants.openTransaction())
-    const nowMs = this.admin.process.wallMs()
+    const nowMs = this.admin.process.wallMs() - this.foundingDoubtMs()
     await judge.waitUntil(
       'tiers-catch-up',
       () => checks.living.map((model) => unfinishedWork(model, nowMs)).find(Boolean) ?? null,
@@ -127,6 +128,12 @@ export class TieredRun {
     for (const model of checks.all) checkNoDuplicates(model)
     await this.sweep()
     judge.after(0, () => this.admin.process.kill())
+  }
+
+  /** How far retention may lag: new brokers can start from the time of a founder that is behind, and then doubt the true time for an hour. */
+  private foundingDoubtMs(): number {
+    if (this.parts.founders.every(({ wallOffsetMs }) => wallOffsetMs >= -CLOCK_TOLERANCE_MS)) return 0
+    return Math.max(...this.brokers.map(({ running }) => running?.broker?.status().clock.uncertaintyMs ?? 0))
   }
 
   /** The true time, or that of a broker whose clock is ahead by too little to be doubted. */
