@@ -1,4 +1,4 @@
-import { type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
+import { baseName, type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
 import { isOwn } from '../segment/dir-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { DELETED_FILE, isDeletedDir } from './file-names.ts'
@@ -9,6 +9,7 @@ import { reportForeign } from './foreign-files.ts'
 const PARALLEL_REMOVALS = 3
 /** The max number of deleted files of one name that may be open at once. */
 const MAX_SUFFIXES = 8
+const RETRY_MS = 1_000
 
 /**
  * Removes renamed files and directories after a delay, so that reads in progress can finish. While the disk is full they are removed at once.
@@ -18,6 +19,8 @@ export class FileRemover {
   private readonly world: World
   private readonly space: DiskSpace
   private readonly waiting = new Map<Timer, readonly string[]>()
+  /** The directories whose removal has failed once. */
+  private readonly retried = new Set<string>()
   private due: (readonly string[])[] = []
   private isRemoving = false
   private ended = false
@@ -71,7 +74,7 @@ export class FileRemover {
     this.due = []
     this.isRemoving = paths.length > 0
     const one = (path: string, done: Done<void>): void =>
-      isDeletedDir(path.slice(path.lastIndexOf('/') + 1)) ? this.removeDir(path, done) : this.remove(path, done)
+      isDeletedDir(baseName(path)) ? this.removeDir(path, done) : this.remove(path, done)
     if (this.isRemoving) eachLimited(paths, PARALLEL_REMOVALS, one, () => this.removeDue())
   }
 
@@ -101,8 +104,13 @@ export class FileRemover {
   }
 
   private removed(path: string, error: IoError | null, done: Done<void>): void {
-    if (error !== null && error.code !== 'ENOENT')
-      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next startup will retry')
+    const isRetry = this.retried.delete(path)
+    if (error === null || error.code === 'ENOENT') return done(null)
+    // A whole log should not stay after one transient error. Only the name of such a directory is never reused.
+    if (!isRetry && isDeletedDir(baseName(path))) {
+      this.retried.add(path)
+      this.removeLater([path], RETRY_MS)
+    } else this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next startup will retry')
     done(null)
   }
 
