@@ -17,23 +17,29 @@ import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
 import type { QueueOptions } from './queue/options.ts'
 import { Queue } from './queue/queue.ts'
-import type { Data } from './records/record.ts'
+import type { ConsumedRecord, Data } from './records/record.ts'
 import { NONE, refusedSecurity } from './security/options.ts'
 import { authenticatorOf } from './security/sasl.ts'
 import { tlsConnector } from './security/tls.ts'
+import { type ClientLogger, createLog, LOGGER, withLoggedWarnings } from './telemetry/logger.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
+import { OPEN_TELEMETRY, type OpenTelemetryApi } from './telemetry/open-telemetry.ts'
 import { Telemetry } from './telemetry/telemetry.ts'
-import { OPEN_TELEMETRY, type OpenTelemetryApi, Tracing } from './telemetry/tracing.ts'
+import { TRACE_OPTIONS, type TraceOptions, Tracing } from './telemetry/tracing.ts'
 import type { ClientWorld } from './world.ts'
 
-const { objectOf, optional } = argument
+const { objectOf, oneOf, optional } = argument
 
 /** How to connect, and what belongs to this client alone. */
 export interface ClientOptions extends ConnectionOptions {
   /** Closes the client when it is aborted: the consumers finish and commit their records, and the producers send theirs. */
   readonly signal?: AbortSignal
-  /** The module `@opentelemetry/api`: producers put the active trace into the headers of records, and handlers run in spans that are linked to it. */
+  /** The module `@opentelemetry/api`. Enables `send` and `process` spans, trace context in the headers of records, and metrics. */
   readonly openTelemetry?: OpenTelemetryApi
+  /** Whether the span of a handler is a `child` of the record's `send` span, which is the default, or only `linked` to it. */
+  readonly processSpans?: 'child' | 'linked'
+  /** Receives warnings, and events such as lost connections and rebalances. Default: warnings go to `process.emitWarning`, and nothing else is logged. */
+  readonly logger?: ClientLogger
 }
 
 const CLIENT_OPTIONS = objectOf<ClientOptions>(
@@ -42,6 +48,8 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
     ...CONNECTION_FIELDS,
     signal: optional(abortSignal),
     openTelemetry: optional(OPEN_TELEMETRY),
+    processSpans: optional(oneOf('child', 'linked')),
+    logger: optional(LOGGER),
   },
   {
     refusal: refusedSecurity,
@@ -54,8 +62,9 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
       retry: 'use retryTimeoutMs',
       retries: 'use retryTimeoutMs',
       ssl: 'use tls',
-      logLevel: 'this client writes no log',
-      logCreator: 'this client writes no log',
+      log: 'use logger',
+      logLevel: 'use logger, and set its level',
+      logCreator: 'use logger',
     },
   },
 )
@@ -134,9 +143,26 @@ export class Client implements AsyncDisposable {
 
   /** The metrics of this client, as plain numbers for a library such as prom-client. It sends no request. */
   metrics(): ClientMetrics {
-    const { counts, requests, lags } = this.cluster.options.telemetry
+    const { counts, requests, lag } = this.cluster.options.telemetry
     const bufferedBytes = [...this.producers].reduce((sum, { stats }) => sum + stats.bufferedBytes, 0)
-    return { ...counts, bufferedBytes, requests, lag: [...lags].flatMap((lag) => lag()) }
+    return { ...counts, bufferedBytes, requests, lag }
+  }
+
+  /** Whether the client was created with `openTelemetry`. */
+  get isTracing(): boolean {
+    return this.cluster.options.tracing !== null
+  }
+
+  /**
+   * Calls `handle` in a `process` span that continues the trace of a record, and returns its result. Use it in loops and batches: `run` does this itself. Without
+   * `openTelemetry` it only calls `handle`.
+   */
+  trace<T>(record: ConsumedRecord<unknown, unknown>, handle: () => T, options: TraceOptions = {}): T {
+    const { tracing } = this.cluster.options
+    if (tracing === null) return handle()
+    check('client.trace', TRACE_OPTIONS, options)
+    if (options.requireParent === true && !tracing.hasContext(record)) return handle()
+    return tracing.process(options.group, record, handle)
   }
 
   /** Closes the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps the process running. */
@@ -153,6 +179,7 @@ export class Client implements AsyncDisposable {
     await Promise.all([...this.producers].map((producer) => producer.close(left)))
     this.admin.close()
     this.cluster.close()
+    this.cluster.options.tracing?.close()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -185,19 +212,32 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
     })
   const cluster = {
     ...given,
-    world,
+    ...observability(world, given),
     bootstrap: given.bootstrap.map(brokerAddress),
     requestTimeoutMs: timerMs(given.requestTimeoutMs),
     maxFrameBytes: MAX_FRAME_BYTES,
     retryBackoffMs: 50,
     retryBackoffMaxMs: 1_000,
-    telemetry: new Telemetry(),
     // Some applications pass null, an empty string or PLAINTEXT for "none".
     tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
     authenticator: sasl && !NONE.has(sasl) ? authenticatorOf(sasl) : null,
-    tracing: options.openTelemetry === undefined ? null : new Tracing(options.openTelemetry, given.clientId),
   }
   return new Client(cluster, options.signal)
+}
+
+/** The log, the counters and the spans of a client. */
+function observability(
+  world: ClientWorld,
+  { clientId, logger, openTelemetry, processSpans = 'child' }: ClientOptions & { readonly clientId: string },
+): Pick<ClusterOptions, 'world' | 'telemetry' | 'tracing'> {
+  const log = logger === undefined ? null : createLog(logger, world, clientId)
+  const telemetry = new Telemetry(log)
+  const tracingOptions = { world, clientId, processSpans, lags: () => telemetry.lag }
+  return {
+    world: log === null ? world : withLoggedWarnings(world, log),
+    telemetry,
+    tracing: openTelemetry === undefined ? null : new Tracing(openTelemetry, tracingOptions),
+  }
 }
 
 /** Throws `MillraceError` CONFIG_INVALID if the text is not `host:port`. */

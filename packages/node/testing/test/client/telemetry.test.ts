@@ -44,7 +44,9 @@ test('a handler runs in a span that is linked to the one in which its record was
     [SpanKind.CONSUMER, SpanStatusCode.UNSET],
   ])
   for (const [at, { links, attributes, spanContext }] of processed.entries()) {
-    expect(links.map((link) => link.context.spanId)).toEqual([sending.spanContext().spanId])
+    expect(links.map((link) => link.context.spanId)).toEqual([
+      spans.find(({ name }) => name === `send ${topic}`)?.spanContext().spanId,
+    ])
     expect(attributes).toMatchObject({
       'messaging.system': 'kafka',
       'messaging.operation.name': 'process',

@@ -55,6 +55,7 @@ export class RecordPreparation {
 
   private ready({ owner }: Lease, records: readonly ConsumedRecord[]): void {
     this.place.cluster.options.telemetry.counts.recordsRead += records.length
+    this.place.cluster.options.tracing?.received(owner, records.length)
     if (!this.waits.delete(owner)) return
     this.hasWarned = false
     this.tell(owner, (records[0] as ConsumedRecord).offset, null)

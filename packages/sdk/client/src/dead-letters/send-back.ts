@@ -155,7 +155,12 @@ class Run {
     // A record may have fitted into its topic only with compression. Every client can read gzip.
     const limits = { compression: 'gzip', maxBatchBytes: MAX_RECORD_BYTES, bufferBytes: MAX_RECORD_BYTES } as const
     const batchBytes = Math.max(1, Math.min(BATCH_BYTES, Math.floor(origin.maxBytes / 2)))
-    this.producer = this.call.client.producer({ transactionalId: marks.transactionalId, batchBytes, ...limits })
+    this.producer = this.call.client.producer({
+      transactionalId: marks.transactionalId,
+      injectTraceContext: false,
+      batchBytes,
+      ...limits,
+    })
     // A transaction begins only when the previous producer is fenced and its transaction has ended.
     await this.producer.transaction(() => undefined, this.call.options)
     await marks.loadFinal()

@@ -194,8 +194,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     check('consumer.runInTransactions', HANDLER, { handler })
     this.rules.commit = 'manual'
     const { progress, loop, stopped: signal } = this
-    const { world } = this.cluster
-    await handleInTransactions({ world, loop, batches: this.batches(), progress, signal }, producer, handler)
+    const { world, tracing } = this.cluster.options
+    const traced: typeof handler =
+      tracing === null ? handler : (...args) => tracing.process(this.rules.group, args[0], () => handler(...args))
+    await handleInTransactions({ world, loop, batches: this.batches(), progress, signal }, producer, traced)
   }
 
   /** For `commitOffsets` of a transaction. */

@@ -52,6 +52,8 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
   /** Called right before each Produce request, including retries. If it returns false or throws, the producer closes immediately, and its records fail with `ClosedError`. */
   readonly mayWrite?: () => boolean
+  /** With `false`, `openTelemetry` adds no headers, and only records that already have a trace context get a span. Default true. */
+  readonly injectTraceContext?: boolean
 }
 
 const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
@@ -72,6 +74,7 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
     partitioner: optional(PARTITIONER),
     onDelivery: optional(callback),
     mayWrite: optional(callback),
+    injectTraceContext: optional(flag),
     transactionalId: optional(nonEmpty),
     transactionTimeoutMs: optional(wholeFrom(1)),
   },

@@ -60,6 +60,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.intake.withdraw(record, new AbortError('the record was not sent', signal)),
   )
   private readonly tracing: Tracing | null
+  private readonly injectsContext: boolean
   private readonly closing = new AbortController()
   private readonly whenClosed: () => void
   private readonly closeLimit: CloseLimit
@@ -82,6 +83,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.recordKind = recordKind(options)
     this.onDelivery = onDelivery
     this.tracing = cluster.options.tracing
+    this.injectsContext = options.injectTraceContext ?? true
     this.whenClosed = whenClosed
     const signal = closingSignal(this.closing, cluster.signal)
     this.ended = signal.aborted
@@ -319,6 +321,9 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     let encoded: ProducerRecord | Promise<ProducerRecord | Error>
     try {
       if (this.closed !== null || this.ended) throw new ClosedError('the producer was closed')
+      const isValid = this.encoder === null ? isRecord(record as ProducerRecord) : isRecordOfAnyType(record)
+      if (!this.namesChecked || !isValid) this.checkThoroughly(record)
+      if (this.tracing !== null) [record, waiter] = this.tracing.send(record, waiter, { injects: this.injectsContext })
       encoded = this.encode(record)
     } catch (error) {
       waiter.failed(place, sendError(error as Error, false))
@@ -335,16 +340,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return accepted
   }
 
-  /** Checks a record and encodes it with the formats. Throws, see `send`. */
+  /** Encodes a record with the formats. Throws, see `send`. */
   private encode(record: ProducerRecord<K, V>): ProducerRecord | Promise<ProducerRecord | Error> {
-    if (this.encoder !== null) {
-      if (!this.namesChecked || !isRecordOfAnyType(record)) this.checkThoroughly(record)
-      return this.encoder.encode(this.tracing?.inject(record) ?? record)
-    }
-    const plain = record as ProducerRecord
-    if (!this.namesChecked || !isRecord(plain)) this.checkThoroughly(record)
-    checkLimits(plain)
-    return this.tracing?.inject(plain) ?? plain
+    if (this.encoder !== null) return this.encoder.encode(record)
+    checkLimits(record as ProducerRecord)
+    return record as ProducerRecord
   }
 
   /** Throws a `TypeError` that describes what is wrong with a record. */

@@ -277,6 +277,7 @@ export class ShareSession {
     }
     options.telemetry.counts.bytesRead += data.records?.length ?? 0
     options.telemetry.counts.recordsRead += acquired.jobs.length
+    options.tracing?.received({ ...place, group: this.context.identity.groupId }, acquired.jobs.length)
     this.locks.add(place, acquired)
     this.context.acquired(acquired.jobs)
   }

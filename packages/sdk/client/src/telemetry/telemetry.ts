@@ -1,5 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import type { TopicPartition } from '../records/topic-partition.ts'
+import type { Log } from './logger.ts'
 import { type ClientCounts, type MemberLag, noCounts, RequestHistogram, type RequestMetrics } from './metrics.ts'
 
 /** A request that completed or failed. */
@@ -113,12 +114,22 @@ const FORMATS = typed('millrace:client:format')
 /** Published where records are handled, so that nothing is measured without a subscriber. */
 export const HANDLED = typed('millrace:client:handle')
 
-/** Counts what a client does, and publishes it to the subscribers of the channels. */
+/** Counts what a client does, logs it, and publishes it to the subscribers of the channels. */
 export class Telemetry {
   readonly counts: ClientCounts = noCounts()
   /** The lag of each member of a group. */
   readonly lags = new Set<() => readonly MemberLag[]>()
+  /** Null without a logger. */
+  readonly log: Log | null
   private readonly histograms = new Map<string, RequestHistogram>()
+
+  constructor(log: Log | null = null) {
+    this.log = log
+  }
+
+  get lag(): readonly MemberLag[] {
+    return [...this.lags].flatMap((lag) => lag())
+  }
 
   get requests(): readonly RequestMetrics[] {
     return [...this.histograms.values()].map(({ metrics }) => metrics)
@@ -128,19 +139,24 @@ export class Telemetry {
     let histogram = this.histograms.get(event.api)
     if (histogram === undefined) this.histograms.set(event.api, (histogram = new RequestHistogram(event.api)))
     histogram.add(event.durationMs, event.error !== null)
+    if (event.error !== null) this.log?.('debug', 'request failed', { ...event })
     if (REQUESTS.hasSubscribers) REQUESTS.publish(event)
   }
 
   connection(event: ConnectionEvent): void {
     if (event.state === 'opened') this.counts.connectionsOpened++
     else this.counts.connectionsLost++
+    const { broker, state, error } = event
+    this.log?.(state === 'opened' ? 'debug' : 'info', `connection ${state}`, { broker, error })
     if (CONNECTIONS.hasSubscribers) CONNECTIONS.publish(event)
   }
 
   /** A batch has completed. */
   produced(event: ProduceEvent): void {
-    if (event.error !== null) this.counts.produceErrors += event.records
-    else {
+    if (event.error !== null) {
+      this.counts.produceErrors += event.records
+      this.log?.('error', 'records not acknowledged', { ...event })
+    } else {
       this.counts.recordsProduced += event.records
       this.counts.bytesProduced += event.bytes
     }
@@ -149,14 +165,19 @@ export class Telemetry {
 
   rebalanced(event: GroupRebalanceEvent): void {
     this.counts.rebalances++
+    this.log?.('info', 'assignment changed', { ...event })
     if (REBALANCES.hasSubscribers) REBALANCES.publish(event)
   }
 
   committed(event: CommitEvent): void {
     if (event.error === null) this.counts.commits++
-    else this.counts.commitErrors++
+    else {
+      this.counts.commitErrors++
+      this.log?.('warn', 'commit failed', { group: event.group, error: event.error })
+    }
     if (COMMITS.hasSubscribers) COMMITS.publish(event)
   }
+
   formatWaits(event: FormatEvent): void {
     if (FORMATS.hasSubscribers) FORMATS.publish(event)
   }

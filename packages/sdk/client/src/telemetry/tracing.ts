@@ -1,119 +1,253 @@
-import type { argument } from '@millrace/base'
-import { type ConsumedRecord, headerEntries, type ProducerHeaders } from '../records/record.ts'
+import { argument } from '@millrace/base'
+import { KafkaError } from '../errors.ts'
+import {
+  type ConsumedRecord,
+  headerEntries,
+  type ProducerHeaders,
+  type ProducerRecord,
+  type SentRecord,
+} from '../records/record.ts'
+import { describeThrown } from '../thrown.ts'
+import type { ClientWorld } from '../world.ts'
+import { type Destination, Instruments, operationAttributes } from './instruments.ts'
+import type { MemberLag } from './metrics.ts'
+import {
+  type Attributes,
+  type OpenTelemetryApi,
+  SCOPE,
+  type Span,
+  SPAN_KIND,
+  type SpanContext,
+  STATUS_ERROR,
+} from './open-telemetry.ts'
 
-/** What the client uses of `@opentelemetry/api`; pass the module itself. */
-export interface OpenTelemetryApi {
-  readonly context: {
-    active(): unknown
-    with<T>(context: unknown, run: () => T): T
-  }
-  readonly propagation: {
-    inject(context: unknown, carrier: Record<string, string>): void
-    extract(context: unknown, carrier: Record<string, string>): unknown
-    fields(): string[]
-  }
-  readonly trace: {
-    getTracer(name: string): TracerLike
-    getSpanContext(context: unknown): unknown
-    setSpan(context: unknown, span: SpanLike): unknown
-    deleteSpan(context: unknown): unknown
-  }
+/** Options of `client.trace`. */
+export interface TraceOptions {
+  /** The consumer group, for the attributes of the span. */
+  readonly group?: string
+  /** Starts no span for a record without a trace context. Default false. */
+  readonly requireParent?: boolean
 }
 
-export const OPEN_TELEMETRY: argument.Kind = {
-  expected: 'the module @opentelemetry/api',
-  fits: (value) => typeof (value as Partial<OpenTelemetryApi> | null)?.propagation?.inject === 'function',
+export const TRACE_OPTIONS = argument.objectOf<TraceOptions>('an options object', {
+  group: argument.optional(argument.text),
+  requireParent: argument.optional(argument.flag),
+})
+
+interface TracingOptions {
+  readonly world: Pick<ClientWorld, 'now'>
+  readonly clientId: string
+  readonly processSpans: 'child' | 'linked'
+  readonly lags: () => readonly MemberLag[]
 }
 
-interface TracerLike {
-  startSpan(name: string, options?: SpanSettings): SpanLike
+/** Receives the result of a record. */
+interface SendListener {
+  sent(index: number, record: SentRecord): void
+  failed(index: number, error: Error): void
 }
 
-type Attributes = Record<string, string | number | boolean>
+type AnyRecord = ConsumedRecord<unknown, unknown>
 
-interface SpanSettings {
-  readonly kind?: number
-  readonly attributes?: object
-  readonly links?: { readonly context: unknown }[]
+/** The context in the headers of a record, with its baggage, and the span that it names. */
+interface Origin {
+  readonly context: unknown
+  readonly span: SpanContext | undefined
 }
 
-interface SpanLike {
-  setAttribute(name: string, value: string): unknown
-  setStatus(status: { readonly code: number; readonly message?: string }): unknown
-  recordException(error: Error | string): void
-  end(): void
-}
-
-/** `SpanKind.CONSUMER` and `SpanStatusCode.ERROR`. */
-const CONSUMER = 4
-const ERROR = 2
-
-/** Propagates the trace context of a record from its producer to its handler, in the headers that OpenTelemetry's propagators define, such as `traceparent`. */
+/**
+ * Spans and metrics by OpenTelemetry's messaging conventions. A record gets its trace context once, from its first `send` span, and keeps it wherever it is
+ * forwarded: through streams, into a dead letter topic and back.
+ */
 export class Tracing {
   private readonly api: OpenTelemetryApi
-  private readonly clientId: string
+  private readonly options: TracingOptions
+  /** The id of the latest `process` span that covers only this record. */
+  private readonly ownSpans = new WeakMap<AnyRecord['headers'], string>()
+  private created: Instruments | undefined
+  private isClosed = false
 
-  constructor(api: OpenTelemetryApi, clientId: string) {
+  constructor(api: OpenTelemetryApi, options: TracingOptions) {
     this.api = api
-    this.clientId = clientId
+    this.options = options
   }
 
-  /** The record with the active context in its headers. A record that has one already, because it is forwarded, keeps it. */
-  inject<R extends { readonly headers?: ProducerHeaders }>(record: R): R {
-    const { context, propagation } = this.api
-    const carrier: Record<string, string> = {}
-    propagation.inject(context.active(), carrier)
-    const added = Object.entries(carrier)
-    if (added.length === 0) return record
-    const given = headerEntries(record.headers ?? {})
-    if (given.some(([name]) => name in carrier)) return record
-    return { ...record, headers: [...given, ...added].map(([key, value]) => ({ key, value })) }
-  }
-
-  /** Runs a handler in a span `process TOPIC`, which has a link to the context of the record. */
-  async process<T>(group: string, record: ConsumedRecord, handle: () => T): Promise<Awaited<T>> {
+  /** Starts the span `send TOPIC`. Returns the record to send, and a listener that ends the span. Without `injects`, only a record that has a context gets a span. */
+  send<K, V>(
+    record: ProducerRecord<K, V>,
+    listener: SendListener,
+    { injects }: { readonly injects: boolean },
+  ): readonly [ProducerRecord<K, V>, SendListener] {
     const { context, trace } = this.api
-    const origin = this.origin(record)
-    const span = trace.getTracer('@millrace/client').startSpan(`process ${record.topic}`, {
-      kind: CONSUMER,
-      attributes: this.attributes(group, record),
-      links: origin === undefined ? [] : [{ context: origin }],
-    })
-    try {
-      return await context.with(trace.setSpan(context.active(), span), handle)
-    } catch (error) {
-      const known = error instanceof Error ? error : new Error(String(error))
-      span.recordException(known)
-      span.setAttribute('error.type', known.name)
-      span.setStatus({ code: ERROR, message: known.message })
-      throw error
-    } finally {
-      span.end()
+    const origin = this.extract(record.headers ?? [])
+    if (origin.span === undefined && !injects) return [record, this.observeSend(record, null, listener)]
+    const active = this.activeSpan()
+    const isInTrace = origin.span === undefined || origin.span.traceId === active?.traceId
+    const options = {
+      // The conventions reserve PRODUCER for the span whose context the record carries.
+      kind: origin.span === undefined ? SPAN_KIND.producer : SPAN_KIND.client,
+      attributes: this.spanAttributes(operationAttributes('send', record), record),
+      links: toLinks([origin.span, isInTrace ? undefined : active]),
+    }
+    const parent = isInTrace ? context.active() : origin.context
+    const span = trace.getTracer(SCOPE).startSpan(`send ${record.topic}`, options, parent)
+    const traced = origin.span === undefined ? this.inject(record, trace.setSpan(parent, span)) : record
+    return [traced, this.observeSend(record, span, listener)]
+  }
+
+  /** Counts fetched records. */
+  received(destination: Destination, count: number): void {
+    this.instruments?.consumed.add(count, operationAttributes('receive', destination))
+  }
+
+  /** Runs a handler in the span `process TOPIC`, which ends when the handler returns, or when its promise settles. A batch is from one partition. */
+  process<T>(group: string | undefined, handled: AnyRecord | readonly AnyRecord[], handle: () => T): T {
+    const records = 'topic' in handled ? [handled] : handled
+    const [first] = records
+    if (first === undefined || (records.length === 1 && this.isProcessing(first))) return handle()
+    const { world } = this.options
+    const attributes = operationAttributes('process', { topic: first.topic, partition: first.partition, group })
+    const { span, context } = this.startProcess(records, attributes)
+    const startMs = world.now()
+    return whenSettled(
+      () => this.api.context.with(context, handle),
+      (failure) => {
+        if (failure !== null) attributes['error.type'] = recordError(span, failure.error)
+        this.instruments?.processDuration.record((world.now() - startMs) / 1_000, attributes)
+        span.end()
+      },
+    )
+  }
+
+  hasContext({ headers }: AnyRecord): boolean {
+    return headers.length > 0 && this.extract(headers).span !== undefined
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.created?.close()
+  }
+
+  /** Created at the first use, because a meter from before the start of the SDK never records anything. */
+  private get instruments(): Instruments | undefined {
+    const { metrics } = this.api
+    if (metrics !== undefined && !this.isClosed)
+      this.created ??= new Instruments(metrics.getMeter(SCOPE), this.options.lags)
+    return this.created
+  }
+
+  private observeSend({ topic, partition }: Destination, span: Span | null, listener: SendListener): SendListener {
+    const { world } = this.options
+    const startMs = world.now()
+    const end = (attributes: Attributes): void => {
+      this.instruments?.sent.add(1, attributes)
+      this.instruments?.operationDuration.record((world.now() - startMs) / 1_000, attributes)
+      span?.end()
+    }
+    return {
+      sent: (index, sent) => {
+        span?.setAttribute('messaging.destination.partition.id', `${sent.partition}`)
+        if (sent.offset >= 0) span?.setAttribute('messaging.kafka.offset', sent.offset)
+        end(operationAttributes('send', sent))
+        listener.sent(index, sent)
+      },
+      failed: (index, error) => {
+        end({ ...operationAttributes('send', { topic, partition }), 'error.type': recordError(span, error) })
+        listener.failed(index, error)
+      },
     }
   }
 
-  /** The context of the span in which the record was sent. */
-  private origin({ headers }: ConsumedRecord): unknown {
+  /** A span has one parent, so a batch from several traces is only linked to them. */
+  private startProcess(records: readonly AnyRecord[], shared: Attributes): { span: Span; context: unknown } {
+    const { context, trace } = this.api
+    const origins = records.map(({ headers }) => this.extract(headers))
+    const [first, origin] = [records[0] as AnyRecord, origins[0] as Origin]
+    const isChild =
+      this.options.processSpans === 'child' &&
+      origins.every(({ span }) => span !== undefined && span.traceId === origin.span?.traceId)
+    const attributes =
+      records.length === 1
+        ? this.spanAttributes({ ...shared, 'messaging.kafka.offset': first.offset }, first)
+        : this.spanAttributes({ ...shared, 'messaging.batch.message_count': records.length }, null)
+    const links = toLinks([...origins.map(({ span }) => span), isChild ? this.activeSpan() : undefined])
+    const parent = isChild ? origin.context : context.active()
+    const options = { kind: SPAN_KIND.consumer, attributes, links }
+    const span = trace.getTracer(SCOPE).startSpan(`process ${first.topic}`, options, parent)
+    const inner = trace.setSpan(parent, span)
+    // Decoding copies a record, but keeps its headers. Records without any share one array.
+    if (records.length === 1 && first.headers.length > 0)
+      this.ownSpans.set(first.headers, (trace.getSpanContext(inner) as SpanContext).spanId)
+    return { span, context: inner }
+  }
+
+  /** Whether the caller already runs in the record's own span. */
+  private isProcessing({ headers }: AnyRecord): boolean {
+    const own = this.ownSpans.get(headers)
+    return own !== undefined && own === this.activeSpan()?.spanId
+  }
+
+  private activeSpan(): SpanContext | undefined {
+    return this.api.trace.getSpanContext(this.api.context.active()) as SpanContext | undefined
+  }
+
+  private spanAttributes(attributes: Attributes, record: { readonly value: unknown } | null): Attributes {
+    attributes['messaging.client.id'] = this.options.clientId
+    if (record?.value === null) attributes['messaging.kafka.message.tombstone'] = true
+    return attributes
+  }
+
+  private extract(headers: ProducerHeaders): Origin {
     const { context, propagation, trace } = this.api
     const names = propagation.fields()
     const carrier: Record<string, string> = {}
-    for (const { key, value } of headers)
-      if (value !== null && names.includes(key)) carrier[key] = Buffer.from(value).toString()
-    return trace.getSpanContext(propagation.extract(trace.deleteSpan(context.active()), carrier))
+    for (const [name, value] of headerEntries(headers))
+      if (value !== null && names.includes(name)) carrier[name] = Buffer.from(value).toString()
+    const extracted = propagation.extract(trace.deleteSpan(context.active()), carrier)
+    return { context: extracted, span: trace.getSpanContext(extracted) as SpanContext | undefined }
   }
 
-  /** The semantic conventions for messaging, and those for Kafka. */
-  private attributes(group: string, { topic, partition, offset, value }: ConsumedRecord): Attributes {
-    return {
-      'messaging.system': 'kafka',
-      'messaging.operation.name': 'process',
-      'messaging.operation.type': 'process',
-      'messaging.destination.name': topic,
-      'messaging.destination.partition.id': `${partition}`,
-      'messaging.consumer.group.name': group,
-      'messaging.client.id': this.clientId,
-      'messaging.kafka.offset': offset,
-      ...(value === null ? { 'messaging.kafka.message.tombstone': true } : {}),
-    }
+  /** Never replaces a header of the application. */
+  private inject<K, V>(record: ProducerRecord<K, V>, context: unknown): ProducerRecord<K, V> {
+    const carrier: Record<string, string> = {}
+    this.api.propagation.inject(context, carrier)
+    const given = headerEntries(record.headers ?? [])
+    const added = Object.entries(carrier).filter(([name]) => !given.some(([key]) => key === name))
+    if (added.length === 0) return record
+    return { ...record, headers: [...given, ...added].map(([key, value]) => ({ key, value })) }
   }
+}
+
+function toLinks(spans: readonly (SpanContext | undefined)[]): { readonly context: SpanContext }[] {
+  return spans.flatMap((context) => (context === undefined ? [] : [{ context }]))
+}
+
+/** Returns the `error.type`. */
+function recordError(span: Span | null, error: unknown): string {
+  const text = describeThrown(error)
+  const type = error instanceof KafkaError ? error.codeName : error instanceof Error ? text.name : '_OTHER'
+  span?.recordException(text)
+  span?.setAttribute('error.type', type)
+  span?.setStatus({ code: STATUS_ERROR, message: text.message })
+  return type
+}
+
+/** Calls `end` when `run` has finished. A synchronous function stays synchronous. */
+function whenSettled<T>(run: () => T, end: (failure: { readonly error: unknown } | null) => void): T {
+  const succeed = (value: T): T => {
+    end(null)
+    return value
+  }
+  const fail = (error: unknown): never => {
+    end({ error })
+    throw error
+  }
+  let result: T
+  try {
+    result = run()
+  } catch (error) {
+    return fail(error)
+  }
+  const isAsync = typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+  return isAsync ? (Promise.resolve(result).then(succeed, fail) as T) : succeed(result)
 }

@@ -66,6 +66,9 @@ function explained(error: unknown, records: readonly CommitRecord[]): unknown {
   return new RefusedCommit(found[0].outcome, refused)
 }
 
+/** A task has checked the size of its records, and recognizes its own headers by their position, so the producer must add none. */
+const PRODUCER = { lingerMs: 0, injectTraceContext: false }
+
 /** The batch size of the producer. */
 export interface Batching {
   readonly maxBatchBytes?: number
@@ -81,7 +84,7 @@ export class ExactlyOnce implements Outputs {
 
   constructor(client: Client, group: string, task: string, batching: Batching = {}) {
     this.group = group
-    this.producer = client.producer({ transactionalId: `${group}-${task}`, lingerMs: 0, ...batching })
+    this.producer = client.producer({ transactionalId: `${group}-${task}`, ...PRODUCER, ...batching })
   }
 
   begin(): Promise<void> {
@@ -122,7 +125,7 @@ export class AtLeastOnce implements Outputs {
     this.mayWrite = group.lease()
     // Nothing fences this producer. Its results and changes would overwrite the newer ones of the next owner.
     this.producer = client.producer({
-      lingerMs: 0,
+      ...PRODUCER,
       deliveryTimeoutMs: DELIVERY_MS,
       mayWrite: this.mayWrite,
       ...batching,

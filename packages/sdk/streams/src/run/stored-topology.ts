@@ -277,7 +277,7 @@ async function store(client: Client, { description, history }: StoredVersion): P
   const topic = `${description.application}${SUFFIX}`
   if ((await findTopics(client, [topic])).length === 0)
     await createTopics(client, [{ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } }])
-  await using producer = client.producer({ lingerMs: 0 })
+  await using producer = client.producer({ lingerMs: 0, injectTraceContext: false })
   const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }]
   await producer.send({ topic, key: KEY, value: JSON.stringify(description), headers })
 }

@@ -17,6 +17,7 @@ import type { CommitRecord, Outputs } from './outputs.ts'
 import { committable, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { type PartitionCounts, tasksOf } from './topics.ts'
+import { processTraced } from './tracing.ts'
 import { WrittenTopics } from './written-topics.ts'
 
 /** What the tasks of a worker share. */
@@ -49,7 +50,6 @@ export interface LoopParts extends TaskSurroundings {
 
 /** What a task has done since it started here. */
 export interface LoopCounts {
-  /** Records that were read and processed. */
   records: number
   commits: number
   /** Records that could not be processed, and were skipped or written to the dead letter topic. */
@@ -221,7 +221,7 @@ export class TaskLoop implements Disposable {
       const record = this.inputs.next()
       if (record === null) return this.task.hasDue
       if (this.prepare !== null) await this.prepare(record)
-      this.task.process(record)
+      processTraced(this.task, record, this.parts)
       this.counts.records++
       this.hasProcessed = true
     }

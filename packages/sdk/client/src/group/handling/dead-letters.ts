@@ -2,6 +2,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { Producer } from '../../producer/producer.ts'
 import type { ConsumedRecord, RecordHeader } from '../../records/record.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
+import { describeThrown } from '../../thrown.ts'
 
 /** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
 const PREFIX = '__connect.errors.'
@@ -33,7 +34,7 @@ export class DeadLetterWriter {
   constructor(place: DeadLetterTarget) {
     this.place = place
     // A record may have fitted into its own topic only with compression. Every client can read gzip.
-    this.producer = new Producer(place.cluster, { compression: 'gzip' })
+    this.producer = new Producer(place.cluster, { compression: 'gzip', injectTraceContext: false })
   }
 
   /** Rejects with `KafkaError` when the topic neither exists nor can be created: better at the start than at the first record. */
@@ -46,9 +47,12 @@ export class DeadLetterWriter {
   async write(record: ConsumedRecord, why: HandlerFailure): Promise<void> {
     const { key, value } = record
     const own = record.headers.filter((header) => !header.key.startsWith(PREFIX))
-    const { topic } = this.place
+    const { cluster, group, topic } = this.place
     await this.producer.send({ topic, key, value, headers: [...own, ...this.headers(record, why)] })
-    this.place.cluster.options.telemetry.counts.deadLetters++
+    const { counts, log } = cluster.options.telemetry
+    counts.deadLetters++
+    const origin = { topic: record.topic, partition: record.partition, offset: record.offset }
+    log?.('warn', 'dead letter written', { group, ...origin, deadLetter: topic, ...why })
   }
 
   /** The consumer has waited for its records already. */
@@ -58,7 +62,7 @@ export class DeadLetterWriter {
 
   private headers(record: ConsumedRecord, { error, attempts }: HandlerFailure): readonly RecordHeader[] {
     const { topic, partition, offset, timestamp } = record
-    const isError = error instanceof Error
+    const { name: type, message, stack } = describeThrown(error)
     const values = {
       topic,
       partition,
@@ -66,9 +70,9 @@ export class DeadLetterWriter {
       timestamp,
       'consumer.group': this.place.group,
       attempts,
-      'exception.class.name': isError ? error.name : typeof error,
-      'exception.message': (isError ? error.message : String(error)).slice(0, MAX_MESSAGE),
-      'exception.stacktrace': isError ? (error.stack ?? '').slice(0, MAX_STACK) : '',
+      'exception.class.name': type.slice(0, MAX_MESSAGE),
+      'exception.message': message.slice(0, MAX_MESSAGE),
+      'exception.stacktrace': stack.slice(0, MAX_STACK),
     }
     return Object.entries(values).map(([name, text]) => ({ key: PREFIX + name, value: Buffer.from(`${text}`) }))
   }

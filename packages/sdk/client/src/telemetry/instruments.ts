@@ -1,0 +1,69 @@
+import type { MemberLag } from './metrics.ts'
+import type { Attributes, GaugeCallback, Meter } from './open-telemetry.ts'
+
+/** The buckets that the messaging conventions recommend. */
+const SECONDS = {
+  unit: 's',
+  advice: { explicitBucketBoundaries: [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10] },
+}
+const MESSAGES = { unit: '{message}' }
+
+/** What an operation applies to. */
+export interface Destination {
+  readonly topic: string
+  readonly partition?: number | undefined
+  readonly group?: string | undefined
+}
+
+/** The attributes that the span and the metrics of an operation share. */
+export function operationAttributes(operation: 'send' | 'receive' | 'process', destination: Destination): Attributes {
+  const attributes = destinationAttributes(destination)
+  attributes['messaging.operation.name'] = operation
+  attributes['messaging.operation.type'] = operation
+  return attributes
+}
+
+function destinationAttributes({ topic, partition, group }: Destination): Attributes {
+  const attributes: Attributes = { 'messaging.system': 'kafka', 'messaging.destination.name': topic }
+  if (partition !== undefined) attributes['messaging.destination.partition.id'] = `${partition}`
+  if (group !== undefined) attributes['messaging.consumer.group.name'] = group
+  return attributes
+}
+
+/** The metrics of OpenTelemetry's messaging conventions, and the consumer lag. */
+export class Instruments {
+  readonly sent: ReturnType<Meter['createCounter']>
+  readonly consumed: ReturnType<Meter['createCounter']>
+  readonly operationDuration: ReturnType<Meter['createHistogram']>
+  readonly processDuration: ReturnType<Meter['createHistogram']>
+  /** Stops reporting the lag. Until then the meter keeps the client in memory. */
+  readonly close: () => void
+
+  constructor(meter: Meter, lags: () => readonly MemberLag[]) {
+    this.sent = meter.createCounter('messaging.client.sent.messages', {
+      ...MESSAGES,
+      description: 'Records that producers tried to send.',
+    })
+    this.consumed = meter.createCounter('messaging.client.consumed.messages', {
+      ...MESSAGES,
+      description: 'Records that consumers and queue workers received.',
+    })
+    this.operationDuration = meter.createHistogram('messaging.client.operation.duration', {
+      ...SECONDS,
+      description: 'The time from sending a record to its result.',
+    })
+    this.processDuration = meter.createHistogram('messaging.process.duration', {
+      ...SECONDS,
+      description: 'The duration of a handler call.',
+    })
+    const gauge = meter.createObservableGauge('millrace.consumer.lag', {
+      ...MESSAGES,
+      description: 'Records of a partition that its consumer has yet to handle.',
+    })
+    const observe: GaugeCallback = (result) => {
+      for (const member of lags()) result.observe(member.lag, destinationAttributes(member))
+    }
+    gauge.addCallback(observe)
+    this.close = () => gauge.removeCallback(observe)
+  }
+}

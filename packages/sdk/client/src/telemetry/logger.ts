@@ -1,0 +1,56 @@
+import type { argument } from '@millrace/base'
+import { describeThrown } from '../thrown.ts'
+import type { ClientWorld } from '../world.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** Where a client writes its log. A pino logger and `console` fit. */
+export interface ClientLogger {
+  debug(fields: Fields, message: string): void
+  info(fields: Fields, message: string): void
+  warn(fields: Fields, message: string): void
+  error(fields: Fields, message: string): void
+}
+
+const LEVELS = ['debug', 'info', 'warn', 'error'] as const
+
+export const LOGGER: argument.Kind = {
+  expected: 'an object with the methods debug, info, warn and error, such as a pino logger or console',
+  fits: (value) => LEVELS.every((level) => typeof (value as Partial<ClientLogger> | null)?.[level] === 'function'),
+}
+
+/** Writes an entry. Never throws. */
+export type Log = (level: keyof ClientLogger, message: string, fields: Fields) => void
+
+/** Entries are written in the middle of the client's state changes, which a logger that throws must not interrupt. */
+export function createLog(logger: ClientLogger, world: Pick<ClientWorld, 'warn'>, clientId: string): Log {
+  let hasFailed = false
+  return (level, message, { error = null, ...fields }) => {
+    // A JSON logger omits the message of an error, because it is not enumerable.
+    const reason = error === null ? {} : { reason: describeThrown(error).message }
+    try {
+      logger[level]({ clientId, ...fields, ...reason }, message)
+    } catch (thrown) {
+      const problem = `the logger threw an error, so entries such as "${message}" are lost: ${describeThrown(thrown).message}`
+      if (!hasFailed) world.warn('MILLRACE_LOGGER_FAILED', problem)
+      hasFailed = true
+    }
+  }
+}
+
+/** The same world, except that its warnings go to the log. */
+export function withLoggedWarnings(world: ClientWorld, log: Log): ClientWorld {
+  return {
+    principal: world.principal,
+    now: world.now.bind(world),
+    wallMs: world.wallMs.bind(world),
+    random: world.random.bind(world),
+    uuid: world.uuid.bind(world),
+    after: world.after.bind(world),
+    every: world.every.bind(world),
+    afterReading: world.afterReading.bind(world),
+    compress: world.compress.bind(world),
+    connect: world.connect.bind(world),
+    warn: (code, message) => log('warn', message, { code }),
+  }
+}
