@@ -1,9 +1,7 @@
-// A cluster snapshot is a sequence of frames: CRC-32C of the rest of the frame (4 bytes), payload size (4), kind (1), payload. The first
-// frame has the format version, and the last one the number of frames before it. Each frame is a few milliseconds of work.
-import { IoError, MillraceError, type ObjectEntry, type Steps, type Uuid } from '@millrace/base'
+import type { ObjectEntry, Steps, Uuid } from '@millrace/base'
 import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
-import { crc32c } from '@millrace/records'
 import type { Owner } from '../ownership/owners.ts'
+import { type Frame, FrameFormat, jsonArrays, parseJson } from './frames.ts'
 
 /** The folder with the cluster's snapshots. They are listed from the oldest to the newest. */
 export const SNAPSHOTS_FOLDER = 'snapshots/'
@@ -59,9 +57,8 @@ export const NOTHING_SAVED: SavedState = {
 }
 
 const FORMAT = 1
-const KINDS = ['header', 'image', 'ends', 'offsets', 'schemas', 'end'] as const
-const PREFIX_BYTES = 9
-const FRAME_CHARACTERS = 256 * 1024
+const KINDS = ['header', 'image', 'ends', 'offsets', 'schemas'] as const
+const FRAMES = new FrameFormat('snapshot', KINDS)
 const KEY = /^snapshots\/(\d{10})-([\w-]{22})-(\d{12})-[\w-]{22}\.snapshot$/
 
 type Kind = (typeof KINDS)[number]
@@ -87,18 +84,15 @@ export function snapshotsIn(objects: readonly ObjectEntry[]): readonly ListedSna
 }
 
 /** Encodes one frame at a time. `image` has the parts of a metadata snapshot. */
-export function* encodeSnapshot(state: SavedState, image: Iterable<Uint8Array>): Generator<Uint8Array, void> {
-  let count = 0
-  const frame = (kind: Kind, content: Uint8Array | string): Uint8Array => {
-    count++
-    return encodeFrame(kind, typeof content === 'string' ? new TextEncoder().encode(content) : content)
-  }
+export function encodeSnapshot(state: SavedState, image: Iterable<Uint8Array>): Generator<Uint8Array, void> {
   const { takenMs, groupsMs, schemasMs, retention } = state
-  yield frame('header', JSON.stringify({ format: FORMAT, takenMs, groupsMs, schemasMs, retention }))
-  for (const part of image) yield frame('image', part)
-  for (const kind of ['ends', 'offsets', 'schemas'] as const)
-    for (const rows of jsonArrays(state[kind])) yield frame(kind, rows)
-  yield frame('end', String(count))
+  function* frames(): Iterable<Frame<Kind>> {
+    yield ['header', JSON.stringify({ format: FORMAT, takenMs, groupsMs, schemasMs, retention })]
+    for (const part of image) yield ['image', part]
+    for (const kind of ['ends', 'offsets', 'schemas'] as const)
+      for (const rows of jsonArrays(state[kind])) yield [kind, rows]
+  }
+  return FRAMES.encode(frames())
 }
 
 /** Throws `IoError` EIO if the snapshot is corrupt, and `MillraceError` if a newer release wrote it. */
@@ -106,7 +100,7 @@ export function* decodeSnapshot(bytes: Uint8Array, key: string): Steps<ClusterSn
   try {
     return yield* decodeFrames(bytes, key)
   } catch (error) {
-    throw error instanceof MetadataDecodeError ? tooNew(key, error.message) : error
+    throw error instanceof MetadataDecodeError ? FRAMES.tooNew(key, error.message) : error
   }
 }
 
@@ -115,65 +109,19 @@ function* decodeFrames(bytes: Uint8Array, key: string): Steps<ClusterSnapshot> {
   const loader = image.loader()
   const rows = { ends: [], offsets: [], schemas: [] }
   let header = NOTHING_SAVED
-  for (let at = 0, count = 0; ; count++) {
-    const { kind, payload } = frameAt(bytes, at, key)
-    at += PREFIX_BYTES + payload.length
-    if (kind === 'end') {
-      if (parsed(payload) !== count) throw new IoError('EIO', key, 'a frame of the snapshot is missing')
-      loader.finish(1)
-      return { ...header, ...rows, image }
-    }
+  for (const [kind, payload] of FRAMES.decode(bytes, key)) {
     if (kind === 'header') header = headerIn(payload, key)
     else if (kind === 'image') loader.push(payload)
-    else rows[kind].push(...(parsed(payload) as never[]))
+    else rows[kind].push(...(parseJson(payload) as never[]))
     if (kind === 'image') while (loader.step()) yield
     yield
   }
+  loader.finish(1)
+  return { ...header, ...rows, image }
 }
 
 function headerIn(payload: Uint8Array, key: string): SavedState {
-  const { format, ...header } = parsed(payload) as SavedState & { readonly format: number }
-  if (format !== FORMAT) throw tooNew(key, `it has format ${format}`)
+  const { format, ...header } = parseJson(payload) as SavedState & { readonly format: number }
+  if (format !== FORMAT) throw FRAMES.tooNew(key, `it has format ${format}`)
   return header
-}
-
-function encodeFrame(kind: Kind, payload: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(PREFIX_BYTES + payload.length)
-  const view = new DataView(frame.buffer)
-  view.setUint32(4, payload.length)
-  view.setUint8(8, KINDS.indexOf(kind))
-  frame.set(payload, PREFIX_BYTES)
-  view.setUint32(0, crc32c(frame, 4))
-  return frame
-}
-
-function frameAt(bytes: Uint8Array, at: number, key: string): { kind: Kind; payload: Uint8Array } {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  const start = at + PREFIX_BYTES
-  const end = start > bytes.length ? start : start + view.getUint32(at + 4)
-  if (end > bytes.length) throw new IoError('EIO', key, 'the snapshot is truncated')
-  const kind = KINDS[view.getUint8(at + 8)]
-  if (kind === undefined || view.getUint32(at) !== crc32c(bytes, at + 4, end) >>> 0)
-    throw new IoError('EIO', key, `the checksum of the snapshot does not match at byte ${at}`)
-  return { kind, payload: bytes.subarray(start, end) }
-}
-
-function* jsonArrays(rows: readonly object[]): Iterable<string> {
-  let text = ''
-  for (const [at, row] of rows.entries()) {
-    text += (text === '' ? '[' : ',') + JSON.stringify(row)
-    if (text.length < FRAME_CHARACTERS && at < rows.length - 1) continue
-    yield `${text}]`
-    text = ''
-  }
-}
-
-function parsed(payload: Uint8Array): unknown {
-  return JSON.parse(new TextDecoder().decode(payload))
-}
-
-function tooNew(key: string, why: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `This release cannot read the snapshot ${key}: ${why}.`, {
-    fix: 'Use the release that wrote it, or a later one.',
-  })
 }

@@ -1,4 +1,5 @@
 import {
+  type ByteRange,
   IoError,
   listAll,
   type ObjectCall,
@@ -49,8 +50,8 @@ export class Bucket {
     return this.retried((done) => listAll(this.store, query, done))
   }
 
-  get(key: string): Promise<Uint8Array> {
-    return this.retried((done) => this.store.get(key, null, done))
+  get(key: string, range: ByteRange | null = null): Promise<Uint8Array> {
+    return this.retried((done) => this.store.get(key, range, done))
   }
 
   put(key: string, bytes: Uint8Array): Promise<void> {
@@ -112,11 +113,11 @@ export class Bucket {
   }
 
   /** Each part has its own deadline and retries, so these do not limit the size of the object. */
-  private async getInParts({ key, bytes }: ObjectEntry): Promise<Uint8Array> {
+  async getInParts({ key, bytes }: ObjectEntry): Promise<Uint8Array> {
     const whole = new Uint8Array(bytes)
     for (let at = 0; at < bytes; at += PART_BYTES) {
       const range = { at, bytes: Math.min(PART_BYTES, bytes - at) }
-      whole.set(await this.retried<Uint8Array>((done) => this.store.get(key, range, done)), at)
+      whole.set(await this.get(key, range), at)
     }
     return whole
   }

@@ -184,6 +184,8 @@ export const LIMIT_TABLE = {
   uploads: limit(4, 1),
   /** What an upload reads from the log at a time. */
   uploadPieceBytes: limit(MIB, 1),
+  /** The size at which a pack of a restore point is full. */
+  packBytes: limit(16 * MIB, 1),
 
   // Reads from tiered storage.
   /** The batches that share an index entry and a checksum in a segment object. */

@@ -1,0 +1,155 @@
+// A point is stored as its difference from a base, and a base as its difference from nothing.
+import type { Steps, Uuid } from '@millrace/base'
+import { partitionKey, type TierHead } from '@millrace/metadata'
+import { type Frame, FrameFormat, jsonArrays, parseJson } from '../format/frames.ts'
+
+/** Consecutive batches of one log in a pack. */
+export interface Extent {
+  readonly pack: string
+  readonly at: number
+  readonly bytes: number
+  readonly baseOffset: number
+  readonly endOffset: number
+  /** The leader epoch of the last batch. */
+  readonly lastEpoch: number
+  /** CRC-32C. Unlike that of a batch, it covers offsets and leader epochs. */
+  readonly checksum: number
+}
+
+/** The offsets of a partition at a cut. They take precedence over the point's metadata, which is a moment younger. */
+export interface LogBounds {
+  readonly topicId: Uuid
+  readonly partition: number
+  /** The log start offset that clients saw. */
+  readonly startOffset: number
+  /** Packs have the records from here on, and the remote tier has the earlier ones. No open transaction has records there. */
+  readonly tailOffset: number
+  /** The high watermark. */
+  readonly endOffset: number
+  readonly head: TierHead | null
+}
+
+/** A partition in a restore point. */
+export interface SavedLog extends LogBounds {
+  /** The size of the extents. */
+  readonly bytes: number
+  /** In the order of their offsets. The first one may begin below `tailOffset`. */
+  readonly extents: readonly Extent[]
+}
+
+/** The large parts of a point. */
+export interface Catalog {
+  /** The parts of a metadata snapshot. */
+  readonly imageParts: readonly Uint8Array[]
+  /** By `partitionKey`. */
+  readonly logs: ReadonlyMap<string, SavedLog>
+}
+
+export interface PointHeader {
+  readonly base: { readonly name: string; readonly bytes: number } | null
+  /** The retention of topics without settings of their own, which may come from the nodes' properties. */
+  readonly retention: Readonly<Record<string, string>>
+  /** For each topic, also a deleted one, the sequence of the last point that refers to its remote tier. */
+  readonly tieredTopics: Readonly<Record<Uuid, number>>
+}
+
+export const EMPTY_CATALOG: Catalog = { imageParts: [], logs: new Map() }
+export const EMPTY_HEADER: PointHeader = { base: null, retention: {}, tieredTopics: {} }
+
+const FORMAT = 1
+const KINDS = ['header', 'image', 'sameImage', 'logs', 'removedLogs'] as const
+const LOGS_PER_STEP = 2000
+export const POINT_FRAMES = new FrameFormat('restore point', KINDS)
+
+type ExtentRow = [pack: string, at: number, bytes: number, base: number, end: number, epoch: number, checksum: number]
+/** A slice of the extents that the log has in the base. */
+type SliceRow = [from: number, below: number]
+type LogRow = [Uuid, number, start: number, tail: number, end: number, TierHead | null, (ExtentRow | SliceRow)[]]
+
+export function savedLog(bounds: LogBounds, extents: readonly Extent[]): SavedLog {
+  const { topicId, partition, startOffset, tailOffset, endOffset, head } = bounds
+  const bytes = extents.reduce((sum, extent) => sum + extent.bytes, 0)
+  return { topicId, partition, startOffset, tailOffset, endOffset, head, bytes, extents }
+}
+
+/** Encodes one frame at a time. Logs and extents count as unchanged if they are the same objects as in `base`. */
+export function encodePoint(header: PointHeader, catalog: Catalog, base: Catalog): Generator<Uint8Array, void> {
+  function* frames(): Iterable<Frame<(typeof KINDS)[number]>> {
+    yield ['header', JSON.stringify({ format: FORMAT, ...header })]
+    for (const [at, part] of catalog.imageParts.entries())
+      yield areEqual(part, base.imageParts[at]) ? ['sameImage', ''] : ['image', part]
+    for (const chunk of inChunks(catalog.logs, LOGS_PER_STEP)) {
+      const changed = chunk.filter(([key, log]) => log !== base.logs.get(key))
+      if (changed.length === 0) yield ['logs', '[]']
+      for (const rows of jsonArrays(changed.values().map(([key, log]) => encodeLog(log, base.logs.get(key)))))
+        yield ['logs', rows]
+    }
+    for (const keys of inChunks(base.logs.keys(), LOGS_PER_STEP))
+      yield ['removedLogs', JSON.stringify(keys.filter((key) => !catalog.logs.has(key)))]
+  }
+  return POINT_FRAMES.encode(frames())
+}
+
+/** Throws `IoError` EIO if the header is corrupt, and `MillraceError` if a newer release wrote it. */
+export function decodeHeader(bytes: Uint8Array, key: string): PointHeader {
+  const [first] = POINT_FRAMES.decode(bytes, key)
+  const { format, ...header } = (first?.[0] === 'header' ? parseJson(first[1]) : {}) as PointHeader & { format: number }
+  if (format !== FORMAT) throw POINT_FRAMES.tooNew(key, `it has format ${format}`)
+  return header
+}
+
+/** Throws `IoError` EIO if the object is corrupt. */
+export function* decodeCatalog(bytes: Uint8Array, key: string, base: Catalog): Steps<Catalog> {
+  const imageParts: Uint8Array[] = []
+  const logs = new Map<string, SavedLog>()
+  for (const [id, log] of base.logs) if (logs.set(id, log).size % LOGS_PER_STEP === 0) yield
+  for (const [kind, payload] of POINT_FRAMES.decode(bytes, key)) {
+    if (kind === 'image') imageParts.push(payload.slice())
+    else if (kind === 'sameImage') imageParts.push(base.imageParts[imageParts.length] as Uint8Array)
+    else if (kind === 'removedLogs') for (const id of parseJson(payload) as string[]) logs.delete(id)
+    else if (kind === 'logs')
+      for (const log of (parseJson(payload) as LogRow[]).map((row) => decodeLog(row, base)))
+        logs.set(partitionKey(log), log)
+    yield
+  }
+  return { imageParts, logs }
+}
+
+function encodeLog(log: SavedLog, base: SavedLog | undefined): LogRow {
+  const rows: (ExtentRow | SliceRow)[] = []
+  let index = 0
+  for (const extent of log.extents) {
+    const { pack, at, bytes, baseOffset, endOffset, lastEpoch, checksum } = extent
+    while ((base?.extents[index]?.baseOffset ?? Infinity) < baseOffset) index++
+    const last = rows.at(-1)
+    if (base?.extents[index] !== extent) rows.push([pack, at, bytes, baseOffset, endOffset, lastEpoch, checksum])
+    else if (last?.length === 2 && last[1] === index) last[1]++
+    else rows.push([index, index + 1])
+  }
+  return [log.topicId, log.partition, log.startOffset, log.tailOffset, log.endOffset, log.head, rows]
+}
+
+function decodeLog([topicId, partition, startOffset, tailOffset, end, head, rows]: LogRow, base: Catalog): SavedLog {
+  const before = base.logs.get(partitionKey({ topicId, partition }))?.extents ?? []
+  const extents = rows.flatMap((row) => {
+    if (row.length === 2) return before.slice(...row)
+    const [pack, at, bytes, baseOffset, endOffset, lastEpoch, checksum] = row
+    return [{ pack, at, bytes, baseOffset, endOffset, lastEpoch, checksum }]
+  })
+  return savedLog({ topicId, partition, startOffset, tailOffset, endOffset: end, head }, extents)
+}
+
+function areEqual(a: Uint8Array, b: Uint8Array | undefined): boolean {
+  return a.length === b?.length && a.every((byte, at) => byte === b[at])
+}
+
+/** Splits items into lists of `size`. */
+export function* inChunks<T>(items: Iterable<T>, size: number): Generator<T[], void> {
+  let chunk: T[] = []
+  for (const item of items) {
+    if (chunk.push(item) < size) continue
+    yield chunk
+    chunk = []
+  }
+  if (chunk.length > 0) yield chunk
+}

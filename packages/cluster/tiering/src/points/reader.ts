@@ -1,0 +1,164 @@
+import { IoError, LIMITS, type Steps } from '@millrace/base'
+import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
+import { batchBytes, crc32c, isGap, nextOffset, restOfGap } from '@millrace/records'
+import type { Bucket } from '../restore/bucket.ts'
+import {
+  type Catalog,
+  decodeCatalog,
+  decodeHeader,
+  EMPTY_CATALOG,
+  type Extent,
+  inChunks,
+  POINT_FRAMES,
+  type PointHeader,
+  type SavedLog,
+} from './format.ts'
+import { dataKey, type ListedPoint, POINTS_FOLDER, pointsIn } from './keys.ts'
+
+const MAX_DOWNLOADS = 16
+const LOGS_PER_STEP = 1000
+
+/** The cluster at one instant. */
+export interface RestorePoint extends ListedPoint, Pick<PointHeader, 'retention'> {
+  readonly image: ClusterImage
+  /** All partitions of the covered topics. */
+  readonly logs: readonly SavedLog[]
+}
+
+/** Whole batches that continue a log. Its first batch may begin below `tailOffset`, if it contains that offset. */
+export interface SavedBatches {
+  readonly log: SavedLog
+  readonly batches: Uint8Array
+}
+
+export interface StoredPoint {
+  readonly header: PointHeader
+  readonly catalog: Catalog
+  readonly base: Catalog
+}
+
+interface Cursor {
+  readonly log: SavedLog
+  readonly index: number
+  readonly extent: Extent
+}
+
+/** From the oldest to the newest, by owner and sequence. */
+export async function listPoints(bucket: Bucket): Promise<ListedPoint[]> {
+  return pointsIn((await bucket.list({ prefix: POINTS_FOLDER, folders: true })).objects)
+}
+
+/** Rejects with `IoError` EIO or ENOENT if the point is damaged, and with `MillraceError` if a newer release wrote it. */
+export async function openPoint(bucket: Bucket, listed: ListedPoint): Promise<RestorePoint> {
+  const { header, catalog } = await loadPoint(bucket, listed)
+  const image = await bucket.inTurns(loadImage(catalog, listed.key))
+  return { ...listed, image, retention: header.retention, logs: [...catalog.logs.values()] }
+}
+
+/** Like `openPoint`, but leaves the metadata encoded. */
+export async function loadPoint(bucket: Bucket, listed: ListedPoint): Promise<StoredPoint> {
+  const bytes = await bucket.getInParts(listed)
+  const header = decodeHeader(bytes, listed.key)
+  let base = EMPTY_CATALOG
+  if (header.base !== null) {
+    const key = dataKey(listed.owner, header.base.name)
+    base = await bucket.inTurns(decodeCatalog(await bucket.getInParts({ key, bytes: header.base.bytes }), key, base))
+  }
+  return { header, base, catalog: await bucket.inTurns(decodeCatalog(bytes, listed.key, base)) }
+}
+
+function* loadImage({ imageParts }: Catalog, key: string): Steps<ClusterImage> {
+  const image = createImage()
+  const loader = image.loader()
+  try {
+    for (const part of imageParts) {
+      loader.push(part)
+      do yield
+      while (loader.step())
+    }
+    loader.finish(1)
+    return image
+  } catch (error) {
+    throw error instanceof MetadataDecodeError ? POINT_FRAMES.tooNew(key, error.message) : error
+  }
+}
+
+/** Describes the packs of these logs that a listing shows to be missing or truncated. It does not check the remote tier. */
+export async function checkPoint(
+  bucket: Bucket,
+  { owner, logs }: Pick<RestorePoint, 'owner' | 'logs'>,
+): Promise<string[]> {
+  const prefix = dataKey(owner, '')
+  const { objects } = await bucket.list({ prefix })
+  const sizes = new Map(objects.map(({ key, bytes }) => [key.slice(prefix.length), bytes]))
+  const damage = new Set<string>()
+  for (const chunk of inChunks(logs, LOGS_PER_STEP)) {
+    for (const { pack, at, bytes } of chunk.flatMap(({ extents }) => extents))
+      if ((sizes.get(pack) ?? 0) < at + bytes)
+        damage.add(`${prefix}${pack} is ${sizes.has(pack) ? 'truncated' : 'missing'}`)
+    await bucket.sleep(0)
+  }
+  return [...damage]
+}
+
+/** Reads the logs from `tailOffset` to `endOffset`, interleaved and each in order. Throws `IoError` EIO or ENOENT at a damaged pack. */
+export async function* readLogs(
+  bucket: Bucket,
+  { owner }: Pick<RestorePoint, 'owner'>,
+  wanted: readonly SavedLog[],
+): AsyncGenerator<SavedBatches, void> {
+  const downloads: { readonly bytes: number; readonly result: Promise<Iterable<SavedBatches>> }[] = []
+  const isBusy = (): boolean =>
+    downloads.length >= MAX_DOWNLOADS || downloads.reduce((sum, { bytes }) => sum + bytes, 0) > 2 * LIMITS.packBytes
+  for (const [pack, cursors] of readOrder(wanted)) {
+    const key = dataKey(owner, pack)
+    const at = Math.min(...cursors.map(({ extent }) => extent.at))
+    const bytes = Math.max(...cursors.map(({ extent }) => extent.at + extent.bytes)) - at
+    const result = bucket
+      .get(key, { at, bytes })
+      .then((span) => cursors.values().map((cursor) => verify(cursor, span.subarray(cursor.extent.at - at), key)))
+    // The error is thrown when it is this download's turn.
+    result.catch(() => undefined)
+    downloads.push({ bytes, result })
+    while (isBusy()) yield* (await downloads.shift()?.result) ?? []
+  }
+  for (const { result } of downloads) yield* await result
+}
+
+/** Reads a pack when all its logs have reached it. Only if no pack is ready, as after extents were rewritten, is one read in several parts. */
+function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
+  const unreached = new Map<string, number>()
+  for (const { extents } of logs) for (const { pack } of extents) unreached.set(pack, (unreached.get(pack) ?? 0) + 1)
+  const waiting = new Map<string, Cursor[]>()
+  const ready: string[] = []
+  const reach = (log: SavedLog, index: number): void => {
+    const extent = log.extents[index]
+    if (extent === undefined) return
+    const { pack } = extent
+    if (!waiting.has(pack)) waiting.set(pack, [])
+    waiting.get(pack)?.push({ log, index, extent })
+    unreached.set(pack, (unreached.get(pack) ?? 0) - 1)
+    if (unreached.get(pack) === 0) ready.push(pack)
+  }
+  for (const log of logs) reach(log, 0)
+  while (waiting.size > 0) {
+    const pack = ready.shift() ?? (waiting.keys().next().value as string)
+    const cursors = waiting.get(pack) ?? []
+    waiting.delete(pack)
+    yield [pack, cursors]
+    for (const { log, index } of cursors) reach(log, index + 1)
+  }
+}
+
+/** Checks the extent at the start of `bytes`, and drops what is below the log's tail. */
+function verify({ log, extent }: Cursor, bytes: Uint8Array, key: string): SavedBatches {
+  if (crc32c(bytes, 0, extent.bytes) >>> 0 !== extent.checksum)
+    throw new IoError('EIO', key, `the checksum of the pack does not match at byte ${extent.at}`)
+  let at = 0
+  while (nextOffset(bytes, at) <= log.tailOffset) at += batchBytes(bytes, at)
+  if (extent.baseOffset >= log.tailOffset || !isGap(bytes, at))
+    return { log, batches: bytes.subarray(at, extent.bytes) }
+  const batches = new Uint8Array(bytes.subarray(at, extent.bytes))
+  batches.set(restOfGap(bytes, at, log.tailOffset))
+  return { log, batches }
+}
