@@ -1,11 +1,13 @@
+import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, isRetriable } from '@millrace/base'
-import { type Assignment, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
+import { type Assignment, type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../task/source.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { Store } from '../task/store.ts'
 import { Task } from '../task/task.ts'
+import { leaderEpochs, predatesRestore } from './epochs.ts'
 import { isOld } from './restore.ts'
 import { BESIDE, State } from './state.ts'
 import type { TaskSurroundings } from './task-loop.ts'
@@ -13,18 +15,24 @@ import { pauseAfter } from './task-runner.ts'
 
 const CACHED_ENTRIES = 10_000
 
-/** The global tables of a worker: it reads all partitions of their topics, before its tasks start and for as long as they run. */
+interface GlobalTablesDeps extends Omit<TaskSurroundings, 'global'> {
+  /** Resolves when no task processes records. They continue when the tables are `loaded`. */
+  readonly pauseTasks: () => Promise<unknown>
+}
+
+/** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
 export class GlobalTables {
-  private readonly parts: Omit<TaskSurroundings, 'global'>
-  readonly state: State
+  private readonly parts: GlobalTablesDeps
+  private readonly state: State
   private readonly task: Task
   private readonly prepare: ReturnType<typeof preparation>
-  private consumer: Consumer | null = null
-  private isFollowing = false
+  private readonly events = new EventEmitter().setMaxListeners(0)
+  private isLoaded = true
+  private restarting = new AbortController()
   private readonly closing = new AbortController()
   private following: Promise<void> = Promise.resolve()
 
-  private constructor(parts: Omit<TaskSurroundings, 'global'>, state: State) {
+  private constructor(parts: GlobalTablesDeps, state: State) {
     const { topology, idleMs, settings } = parts
     this.parts = parts
     this.state = state
@@ -56,15 +64,15 @@ export class GlobalTables {
   }
 
   /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
-  static async open(parts: Omit<TaskSurroundings, 'global'>, failed: (error: Error) => void): Promise<GlobalTables> {
+  static async open(parts: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
     const tables = new GlobalTables(parts, await openFree(join(parts.settings.stateDir, parts.topology.name)))
     const { sources } = parts.topology.globals
     if (sources.length === 0) return tables
-    await tables.read('end').catch(async (error: unknown) => {
+    tables.isLoaded = false
+    await tables.read().catch(async (error: unknown) => {
       await tables.close()
       throw error
     })
-    tables.isFollowing = true
     tables.following = tables.follow().catch(failed)
     return tables
   }
@@ -75,14 +83,25 @@ export class GlobalTables {
     return store
   }
 
-  /** Refreshes the list of partitions. */
+  /** For queries; null while a table is incomplete. */
+  get loadedState(): State | null {
+    return this.isLoaded ? this.state : null
+  }
+
+  /** Resolves when the tables are complete, or when the signal is aborted. */
+  async loaded(signal: AbortSignal): Promise<void> {
+    while (!this.isLoaded && !signal.aborted) await once(this.events, 'loaded', { signal }).catch(() => undefined)
+  }
+
+  /** Compares the tables with their topics again, and loads what they lack. */
   restart(): void {
-    this.consumer?.close()
+    this.isLoaded = this.parts.topology.globals.sources.length === 0
+    this.restarting.abort()
   }
 
   async close(): Promise<void> {
     this.closing.abort()
-    this.consumer?.close()
+    this.restarting.abort()
     await this.following
     await this.state.close()
   }
@@ -98,30 +117,37 @@ export class GlobalTables {
         // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
         if (!isRetriable(error) && !isReplaced(error)) throw error
         this.parts.settings.log.warn({ error }, 'cannot update the global tables')
-        this.consumer?.close()
         await sleep(pauseAfter(failures++), undefined, { signal }).catch(() => undefined)
       }
   }
 
-  private async read(until?: 'end'): Promise<void> {
-    const { client } = this.parts
+  /** Loads incomplete tables up to the end of their topics, or follows complete ones. */
+  private async read(): Promise<void> {
+    const { signal } = (this.restarting = new AbortController())
     const startedAt = Date.now()
     const assign = await this.positions(startedAt)
-    if (this.closing.signal.aborted) return
-    const consumer = client.consumer({ assign, ...(until === undefined ? {} : { until }) })
-    this.consumer = consumer
+    if (signal.aborted) return
+    const isLoading = !this.isLoaded
+    const consumer = this.parts.client.consumer({ assign, ...(isLoading && { until: 'end' as const }) })
+    signal.addEventListener('abort', () => consumer.close())
     for await (const records of consumer.batches()) await this.add(records)
-    if (until === 'end') await this.state.write([], { completeAt: startedAt })
+    if (isLoading ? signal.aborted : this.closing.signal.aborted) return
+    // A table that was followed is complete, however long ago its last record came.
+    await this.state.write([], { completeAt: isLoading ? startedAt : Date.now() })
+    this.isLoaded = !signal.aborted
+    this.events.emit('loaded')
   }
 
-  /** Where to resume. A table is rebuilt if its topic was recreated, or has removed tombstones that the state has not seen. */
+  /** Where to resume. A table is rebuilt if its topic was recreated or restored, or has removed tombstones that the state has not seen. */
   private async positions(now: number): Promise<Assignment[]> {
     const { state } = this
     const { signal } = this.closing
     const { topology, client } = this.parts
     const topics = topology.globals.sources.map(({ topic }) => topic)
     const found: Assignment[] = []
-    for (const { name: topic, topicId, partitions } of await client.admin.describeTopics(topics, { signal })) {
+    for (const described of await client.admin.describeTopics(topics, { signal })) {
+      const { name: topic, topicId, partitions } = described
+      const epochs = leaderEpochs([described])
       const places = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(places, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(places, 'last-stable', { signal })
@@ -132,13 +158,18 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isOld(completeAt, now))
       })
-      if (!isUsable || changelogs[topic] === undefined || topicIds[topic] !== topicId) {
+      const isSame = topicIds[topic] === topicId && !predatesRestore(state.position, epochs)
+      if (!isUsable || !isSame || changelogs[topic] === undefined) {
+        this.isLoaded = false
+        await this.parts.pauseTasks()
         await state.clear(topic)
         this.task.forget()
-        const starts = Object.fromEntries(places.map((place, at) => [nameOf(place), earliest[at] ?? 0]))
-        // It has no changelog, so a changelog position marks that the table was cleared.
-        await state.write([], { offsets: starts, changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId } })
+        // The topic may have had more partitions, whose offsets must go, too.
+        const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
+        state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
+      // It has no changelog, so a changelog position marks that the table was cleared completely.
+      await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, epochs })
       for (const [at, place] of places.entries())
         found.push({ ...place, from: { offset: state.position.offsets[nameOf(place)] ?? earliest[at] ?? 0 } })
     }
@@ -155,7 +186,7 @@ export class GlobalTables {
     await this.state.write(this.task.commit().changes, {
       offsets: { [nameOf(last)]: last.offset + 1 },
       // Afterwards it follows the topics closely.
-      ...(this.isFollowing ? { completeAt: Date.now() } : {}),
+      ...(this.isLoaded ? { completeAt: Date.now() } : {}),
     })
     this.task.written()
   }

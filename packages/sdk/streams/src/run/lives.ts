@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
-import type { Client, NewOffset } from '@millrace/client'
+import type { NewOffset } from '@millrace/client'
 import { structureOf } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'
 import { changelogOf, inputsOf, nameOfPart, type Part, storesOf } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
+import type { Logs, TaskScope } from './logs.ts'
 import { type About, aboutIn } from './offset-metadata.ts'
-import type { State } from './state.ts'
+import type { StatePosition } from './state.ts'
 
 /**
  * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog of a dropped step, but not its state.
@@ -29,12 +30,9 @@ export interface CommittedLives {
   readonly added?: readonly string[]
 }
 
-export interface LivesParts extends CommittedLives {
-  readonly client: Client
-  readonly application: string
-  readonly part: Part
-  readonly partition: number
-  readonly state: State
+interface StoreFacts extends CommittedLives, TaskScope {
+  readonly logs: Logs
+  readonly position: StatePosition
   readonly committed: Committed
 }
 
@@ -84,31 +82,29 @@ function topicsBefore({ nodes }: Part, step: string): ReadonlySet<string> {
 }
 
 /** Determines which range of each changelog belongs to the current steps. */
-export async function beginsOf(parts: LivesParts): Promise<Begins> {
-  const ids = idsOf(parts.part)
-  const begins: Record<string, number> = {}
-  for (const store of parts.part.stores)
-    begins[store.name] = parts.lives?.[ids.get(store.name) ?? ''] ?? (await beginOfUnknown(parts, store))
-  return begins
+export function beginsOf(facts: StoreFacts): Begins {
+  const ids = idsOf(facts.part)
+  const begin = (store: StoreSpec): number => facts.lives?.[ids.get(store.name) ?? ''] ?? beginOfUnknown(facts, store)
+  return Object.fromEntries(facts.part.stores.map((store) => [store.name, begin(store)]))
 }
 
 /** Where a store starts if the committed offsets do not mention it. */
-async function beginOfUnknown(
-  { client, application, part, partition, state, added = [], committed }: LivesParts,
+function beginOfUnknown(
+  { topology, part, logs, position, added = [], committed }: StoreFacts,
   store: StoreSpec,
-): Promise<number> {
-  const { begins = {}, changelogs, topicIds } = state.position
+): number {
+  const { begins = {}, changelogs, topicIds } = position
   const isHere = changelogs[store.name] !== undefined
-  const topic = changelogOf(application, store)
+  const topic = changelogOf(topology.name, store)
   const isAdded = added.includes(store.name)
   // The topic of a new table may have been read before.
   if (isAdded && store.topic !== undefined && !isGrouped(part, store.topic)) return FROM_TOPIC
   // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_TOPIC
-  const { latest } = await client.admin.offsets(topic, partition)
+  const { latest = 0, topicId } = logs.get(topic) ?? {}
   // The step has committed nothing, so the content of its changelog belongs to another step.
   if (isAdded || (committed === 'others' && !isHere)) return latest
-  const known = topicIds[topic] === (await client.admin.describeTopic(topic)).topicId ? begins[store.name] : undefined
+  const known = topicIds[topic] === topicId ? begins[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
   return latest === 0 && (committed === 'set' || isHere) ? FROM_TOPIC : 0
 }

@@ -1,13 +1,12 @@
-import { MillraceError } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import { DELETIONS_KEPT_MS } from '../graph/describe.ts'
-import type { Part } from '../graph/topology.ts'
-import { changelogOf } from '../graph/topology.ts'
+import { changelogOf, type Part } from '../graph/topology.ts'
 import { prepareRecord, readRow } from '../task/source.ts'
 import type { StoreChange, StoreSpec } from '../task/store.ts'
 import { ownTime } from '../task/topic-limits.ts'
 import { type Begins, FROM_TOPIC } from './lives.ts'
+import { leaderless, type Logs, readLogs, type TaskScope } from './logs.ts'
 import type { State, StatePosition } from './state.ts'
 
 /** State that misses a tombstone before compaction removes it would keep the entry for ever. */
@@ -18,11 +17,9 @@ export function isOld(completeAt: number, now: number): boolean {
   return now - completeAt > DELETIONS_KNOWN_MS
 }
 
-export interface Restoring {
+export interface Restoring extends TaskScope {
   readonly client: Client
-  readonly application: string
-  readonly part: Part
-  readonly partition: number
+  readonly logs: Logs
   readonly state: State
   /** By topic: the offsets up to which the task has processed tables without a changelog. */
   readonly offsets: ReadonlyMap<string, number>
@@ -69,13 +66,8 @@ export async function restore(restoring: Restoring): Promise<void> {
 /** Whether the state is caught up with the changelogs. */
 export async function isComplete(restoring: Omit<Restoring, 'signal' | 'progress'>): Promise<boolean> {
   const { position } = restoring.state
-  return (await changelogsOf(restoring)).every((changelog) => lackOf(restoring, changelog, position) === 0)
-}
-
-/** Whether the changelogs still have all changes that came after a snapshot. */
-export function isRecent({ completeAt, topicIds }: StatePosition, present: Readonly<Record<string, string>>): boolean {
-  const isSame = Object.entries(topicIds).every(([topic, id]) => (present[topic] ?? id) === id)
-  return isSame && !isOld(completeAt, Date.now())
+  const logs = await readLogs(restoring.client, restoring)
+  return changelogsOf({ ...restoring, logs }).every((changelog) => lackOf(restoring, changelog, position) === 0)
 }
 
 /** Clears the stores whose state is inconsistent with what the changelogs still have. */
@@ -85,7 +77,7 @@ async function prepare(restoring: Restoring, now: number): Promise<Missing[]> {
   const lacksDeletions = isOld(position.completeAt, now)
   const missing: Missing[] = []
   let hasCleared = false
-  for (const changelog of await changelogsOf(restoring)) {
+  for (const changelog of changelogsOf(restoring)) {
     const lack = lackOf(restoring, changelog, position)
     const isUsable = lack !== null && (lack === 0 || !lacksDeletions)
     if (!isUsable) await state.clear(changelog.store.name)
@@ -117,34 +109,16 @@ function lackOf(
   return isMarker ? 0 : end - from
 }
 
-async function changelogsOf({
-  client,
-  application,
-  part,
-  partition,
-  offsets,
-  begins,
-}: Pick<Restoring, 'client' | 'application' | 'part' | 'partition' | 'offsets' | 'begins'>): Promise<Changelog[]> {
-  const beginOf = ({ name }: StoreSpec): number => begins[name] ?? 0
-  const places = part.stores.map((store) => {
-    const isTopic = beginOf(store) === FROM_TOPIC && store.topic !== undefined
-    return { topic: isTopic ? store.topic : changelogOf(application, store), partition }
-  })
-  const topics = await client.admin.describeTopics([...new Set(places.map(({ topic }) => topic))])
-  const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]))
-  const earliest = await client.admin.partitionOffsets(places, 'earliest')
-  const ends = await client.admin.partitionOffsets(places, 'last-stable')
-  return part.stores.map((store, at) => {
-    const { topic = '' } = places[at] ?? {}
-    const [first, last] = [earliest[at], ends[at]]
-    if (typeof first !== 'number' || typeof last !== 'number')
-      throw new MillraceError('REQUEST_REFUSED', `Partition ${partition} of topic ${topic} currently has no leader.`, {
-        retriable: true,
-        fix: 'Start the brokers that host it.',
-      })
-    const begin = beginOf(store)
-    const end = begin === FROM_TOPIC ? Math.min(last, offsets.get(topic) ?? first) : Math.max(last, begin)
-    return { store, topic, topicId: ids.get(topic) ?? '', begin, earliest: Math.max(first, begin), end }
+function changelogsOf(restoring: Omit<Restoring, 'signal' | 'progress'>): Changelog[] {
+  const { topology, part, partition, logs, offsets, begins } = restoring
+  return part.stores.map((store) => {
+    const begin = begins[store.name] ?? 0
+    const topic = begin === FROM_TOPIC && store.topic !== undefined ? store.topic : changelogOf(topology.name, store)
+    const log = logs.get(topic)
+    if (log === undefined) throw leaderless(topic, partition)
+    const { topicId, earliest, stable } = log
+    const end = begin === FROM_TOPIC ? Math.min(stable, offsets.get(topic) ?? earliest) : Math.max(stable, begin)
+    return { store, topic, topicId, begin, earliest: Math.max(earliest, begin), end }
   })
 }
 

@@ -1,21 +1,18 @@
-import { changelogOf, type Part } from '../graph/topology.ts'
+import { changelogOf } from '../graph/topology.ts'
 import { type Begins, FROM_TOPIC, livesOf } from './lives.ts'
+import type { Logs, TaskScope } from './logs.ts'
 import type { Outputs } from './outputs.ts'
 import { committable, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 
 const AT_ONCE = 5_000
 
-export interface Seeding {
-  readonly application: string
-  readonly part: Part
-  readonly partition: number
+export interface Seeding extends TaskScope {
+  readonly logs: Logs
   readonly state: State
   readonly outputs: Outputs
   readonly progress: Progress
   readonly begins: Begins
-  /** The end of a changelog. */
-  readonly endOf: (topic: string) => Promise<number>
   readonly signal: AbortSignal
 }
 
@@ -24,15 +21,15 @@ export interface Seeding {
  * last commit records where they start there, a task that crashes resumes from the source topic.
  */
 export async function seedTables(seeding: Seeding): Promise<Begins> {
-  const { application, part, partition, state, outputs, progress, begins, endOf, signal } = seeding
+  const { topology, part, partition, state, outputs, progress, begins, logs, signal } = seeding
   const stores = part.stores.filter(({ name }) => begins[name] === FROM_TOPIC)
   if (stores.length === 0) return begins
   const next: Record<string, number> = { ...begins }
   const changelogs: Record<string, number> = {}
   const unchanged = committable(part, progress)
   for (const store of stores) {
-    const topic = changelogOf(application, store)
-    next[store.name] = await endOf(topic)
+    const topic = changelogOf(topology.name, store)
+    next[store.name] = logs.get(topic)?.latest ?? 0
     let end = next[store.name] ?? 0
     for await (const entries of state.pages(store.name, { limit: AT_ONCE })) {
       signal.throwIfAborted()
@@ -44,7 +41,7 @@ export async function seedTables(seeding: Seeding): Promise<Begins> {
       }))
       const sent =
         records.length === 0 ? [] : await outputs.commit({ records: [], changes: [records], offsets: unchanged })
-      end = Math.max(end, ...sent.map(({ offset }) => offset + 1))
+      end = Math.max(end, ...sent.filter((one) => one.topic === topic).map(({ offset }) => offset + 1))
     }
     changelogs[store.name] = end
   }

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { beginsOf } from './lives.ts'
+import { readLogs } from './logs.ts'
 import { committedState } from './progress.ts'
 import { restore } from './restore.ts'
 import type { State } from './state.ts'
 import { openTaskState, type TaskStateParts } from './task-state.ts'
 
 export interface StandbyParts extends Omit<TaskStateParts, 'signal'> {
-  readonly partition: number
   /** Called once the standby has caught up with the changelogs. */
   readonly completed: () => void
 }
@@ -69,10 +69,10 @@ export class Standby {
   private async catchUp(state: State): Promise<void> {
     const { client, topology, part, partition, settings } = this.parts
     const committed = await client.admin.groups.offsets(topology.name)
-    const place = { client, application: topology.name, part, partition, state }
+    const task = { client, topology, part, partition, state, logs: await readLogs(client, this.parts) }
     await restore({
-      ...place,
-      begins: await beginsOf({ ...place, ...committedState(part, partition, committed) }),
+      ...task,
+      begins: beginsOf({ ...task, position: state.position, ...committedState(part, partition, committed) }),
       // A table must not be ahead of the task that may resume here.
       offsets: new Map(
         committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),

@@ -6,6 +6,7 @@ import { MillraceError } from '@millrace/base'
 import { ClassicLevel } from 'classic-level'
 import type { StoreChange, StoredValue } from '../task/store.ts'
 import { copyClosed } from './checkpoint.ts'
+import type { Epochs } from './epochs.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
@@ -17,6 +18,8 @@ export interface StatePosition {
   readonly topicIds: Readonly<Record<string, string>>
   /** By store: where its changes begin in the changelog. Missing where that is the beginning, and in states of earlier versions. */
   readonly begins?: Readonly<Record<string, number>>
+  /** The leader epochs when the state was last opened. Missing in states of earlier versions. */
+  readonly epochs?: Epochs
   /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
 }
@@ -168,6 +171,7 @@ export class State implements AsyncDisposable {
       changelogs: { ...changelogs, ...position.changelogs },
       topicIds: { ...topicIds, ...position.topicIds },
       begins: { ...begins, ...position.begins },
+      epochs: { ...this.position.epochs, ...position.epochs },
       completeAt: position.completeAt ?? this.position.completeAt,
     }
     const batch = changes.map(({ store, key, value, timestamp }) =>
@@ -208,6 +212,12 @@ export class State implements AsyncDisposable {
     await Promise.allSettled(this.queries)
     await this.level.close()
     if (this.isDamaged) await rm(this.path, { recursive: true, force: true })
+  }
+
+  /** Closes the state and deletes it. */
+  discard(): Promise<void> {
+    this.isDamaged = true
+    return this.close()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -55,7 +55,8 @@ export class StorePlaces {
 function sourceOf({ nodes }: Part, store: string): SourceNode {
   let node = nodes.find((one) => storesOf(one).some(({ name }) => name === store))
   while (node !== undefined && node.kind !== 'source') {
-    const [input] = inputsOf(node)
+    // The first input of a foreign-key join has the responses, which are sent to the partitions of the second.
+    const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
     node = nodes.find(({ name }) => name === input?.node)
   }
   if (node === undefined) throw new Error(`nothing feeds the store ${store}`)

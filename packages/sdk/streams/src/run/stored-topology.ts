@@ -78,6 +78,12 @@ export async function checkTopology(client: Client, given: Topology, options: St
   return { topology, version: versionOf(next), history: next.history }
 }
 
+/** Stores a running version again, if the cluster was restored to a point before its first start. */
+export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
+  const { stored, description } = await compareWithStored(client, topology)
+  if (stored === null || versionOf(stored) < version) await store(client, { description, history })
+}
+
 /** The number of a version that does not replace the stored one. An earlier version replaces it if no worker runs, or if it drops the state of a newer step. */
 async function knownVersion(
   client: Client,

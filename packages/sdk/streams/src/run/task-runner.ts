@@ -2,20 +2,21 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { nameOfPart, type Part } from '../graph/topology.ts'
-import type { Lates } from '../task/task-options.ts'
+import type { InputWatch } from './input-watch.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
-import { beginsOf, livesOf } from './lives.ts'
+import { livesOf } from './lives.ts'
 import { lostDeletions, uncheckedTopics } from './lost-deletions.ts'
-import { ProcessedOffsets } from './processed-offsets.ts'
-import { committable, findProgress, type Progress } from './progress.ts'
+import { processedRecord } from './processed-offsets.ts'
+import { committable } from './progress.ts'
 import { isComplete, restore } from './restore.ts'
 import { RestoreLog } from './restore-log.ts'
+import { decideResumption, type Resumption } from './resume.ts'
+import { readResumeFacts } from './resume-facts.ts'
 import { seedTables } from './seed.ts'
 import type { State } from './state.ts'
 import type { Versions } from './stored-topology.ts'
 import { TaskLoop, type TaskSurroundings } from './task-loop.ts'
 import { openTaskState, type TaskState } from './task-state.ts'
-import { TopicOrigins } from './topic-origins.ts'
 import { checkTask } from './task-version.ts'
 import { writtenBy, WrittenTopics } from './written-topics.ts'
 
@@ -34,15 +35,18 @@ export interface RunnerParts extends TaskSurroundings, Versions {
   readonly part: Part
   readonly partition: number
   readonly group: WorkGroup
+  readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
   readonly ready: Promise<void>
-  /** Resolves when no task of another version can read the same partitions, or when the signal is aborted. */
+  /** Resolves when the global tables are loaded and no task of another version can read the same partitions, or when the signal is aborted. */
   readonly turn: (signal: AbortSignal) => Promise<void>
   /** Called on a fatal error. */
   readonly failed: (error: Error) => void
 }
 
 const PAUSE_MS = { first: 100, max: 5_000 }
+/** A restore of the cluster takes longer, so a check of this age is good enough for a commit. */
+const CHECKED_MS = 1_000
 
 /** The backoff before the next attempt, by the number of failures before the last one. */
 export function pauseAfter(failures: number): number {
@@ -62,8 +66,9 @@ export class TaskRunner {
   private readonly parts: RunnerParts
   private readonly written: WrittenTopics
   private readonly ending = new AbortController()
-  private readonly dropping = new AbortController()
+  private dropping = new AbortController()
   private restarting = new AbortController()
+  private attempting: Promise<void> = Promise.resolve()
   private readonly ended: Promise<void>
 
   constructor(parts: RunnerParts) {
@@ -100,9 +105,11 @@ export class TaskRunner {
     return this.stop()
   }
 
-  /** Commits what was processed, and restarts with the worker's current metadata. */
-  restart(): void {
+  /** Restarts with the worker's current metadata. Resolves when the task has stopped processing records. Never rejects. */
+  async restart({ commit = true } = {}): Promise<void> {
+    if (!commit) this.dropping.abort()
     this.restarting.abort()
+    if (this.running !== null) await this.attempting.catch(() => undefined)
   }
 
   private async run(): Promise<void> {
@@ -112,13 +119,13 @@ export class TaskRunner {
     await this.parts.ready
     for (let failures = 0; !signal.aborted; failures++)
       try {
-        await this.attempt()
+        await (this.attempting = this.attempt())
       } catch (thrown) {
         const denial = findAuthorizationError(thrown)
         const error = denial ?? (thrown as Error)
         if (signal.aborted)
           return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
-        if (!(await this.written.learnFrom(error)) && !isPassing(error)) return this.parts.failed(error)
+        if (await this.isFatal(error)) return this.parts.failed(error)
         log.warn({ task: id, error }, 'restarting task')
         // A task that the registry denies reaches the state `running` in each attempt.
         if (this.status.state === 'running' && denial === null) failures = 0
@@ -127,11 +134,21 @@ export class TaskRunner {
       }
   }
 
+  private async isFatal(error: Error): Promise<boolean> {
+    if ((await this.written.learnFrom(error)) || isPassing(error)) return false
+    // A restored cluster may know neither the producer nor the topics of the task.
+    await this.parts.watch.look()
+    return !this.dropping.signal.aborted
+  }
+
   private async attempt(): Promise<void> {
-    const { settings, topology, client, group, part } = this.parts
+    const { settings, topology, client, group, watch } = this.parts
     const { id } = this.status
-    await this.parts.turn(this.ending.signal)
     this.restarting = new AbortController()
+    this.dropping = new AbortController()
+    await watch.look()
+    await this.parts.turn(this.ending.signal)
+    if (this.restarting.signal.aborted) return
     await this.written.read()
     // Another worker may own the task by now, and must not be fenced.
     this.ending.signal.throwIfAborted()
@@ -143,7 +160,7 @@ export class TaskRunner {
     try {
       // Fence first, so that no other worker changes what is read next.
       await outputs.begin()
-      await using opened = await openTaskState({ client, topology, settings, part, id, signal: this.ending.signal })
+      await using opened = await openTaskState({ ...this.parts, id, signal: this.ending.signal })
       this.state = opened.state
       await this.runWith(opened, outputs, batching.maxBatchBytes)
     } finally {
@@ -155,17 +172,17 @@ export class TaskRunner {
     }
   }
 
-  /** Where the task resumes. Rejects if that position is inconsistent with the application's state. */
-  private async find(state: State): Promise<{ found: Progress; lates: Lates; processed: ProcessedOffsets }> {
-    const { client, topology, part, partition, settings, version, history } = this.parts
-    const { dropState, onOutOfRange } = settings
-    const { lates, committed } = await checkTask({ ...this.parts, dropState, fence: (task) => this.fence(task) })
-    const origins = new TopicOrigins(client, topology.name)
-    const place = { client, part, partition, state, since: history.since, origins }
-    const processed = await ProcessedOffsets.open({ ...place, topology })
-    const progress = await findProgress({ ...place, group: topology.name, onOutOfRange, all: committed, processed })
-    const unchecked = await uncheckedTopics({ ...place, progress })
-    return { found: { ...progress, unchecked, version }, lates, processed }
+  /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
+  private committing(outputs: Outputs, { states }: Resumption): Outputs {
+    const { topology, watch } = this.parts
+    const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
+      await watch.look(CHECKED_MS)
+      this.dropping.signal.throwIfAborted()
+      const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
+      const last = copies.map((copy) => processedRecord(topology.name, copy))
+      return outputs.commit({ records, changes: [...changes, last], offsets })
+    }
+    return { begin: () => outputs.begin(), close: () => outputs.close(), commit }
   }
 
   private async fence(task: string): Promise<void> {
@@ -180,17 +197,19 @@ export class TaskRunner {
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
-    const { client, topology, part, partition, settings } = this.parts
+    const { client, topology, part, partition, settings, version, history } = this.parts
     const { signal } = this.ending
-    const { log } = settings
+    const { log, dropState, onOutOfRange } = settings
     const isTransactional = settings.guarantee === 'exactlyOnce'
-    const place = { client, part, partition, state }
-    const { found, lates, processed } = await this.find(state)
-    const outputs = processed.writingTo(given)
+    const task = { client, topology, part, partition, state }
+    const { lates, committed } = await checkTask({ ...this.parts, dropState, fence: (other) => this.fence(other) })
+    const { position } = state
+    const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
+    const decided = decideResumption(facts)
+    const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
+    const outputs = this.committing(given, found)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
-    const named = { ...place, application: topology.name, isTransactional }
-    const before = await beginsOf({ ...named, ...found })
-    const restoring = { ...named, offsets, begins: before }
+    const restoring = { ...task, logs: facts.logs, isTransactional, offsets, begins: found.begins }
     const restoreLog = new RestoreLog(log, { task: this.status.id, unit: 'records' })
     await restore({
       ...restoring,
@@ -200,12 +219,11 @@ export class TaskRunner {
         restoreLog.left(recordsToRestore)
       },
     })
-    const endOf = async (topic: string): Promise<number> => (await client.admin.offsets(topic, partition)).latest
-    const begins = await seedTables({ ...named, outputs, progress: found, begins: before, endOf, signal })
+    const begins = await seedTables({ ...restoring, outputs, progress: found, signal })
     const progress = { ...found, lives: livesOf(part, begins) }
     // Without transactions, the first changes can be written without offsets. That must not look like a group whose offsets have expired.
     // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
-    const mustCommit = (!isTransactional && processed.feedsState) || found.offsets.some(({ offset }) => offset > 0)
+    const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.lacksCommit === true)
       await outputs.commit({ records: [], changes: [], offsets: committable(part, progress) })
     void snapshots?.begin()
@@ -213,7 +231,7 @@ export class TaskRunner {
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
       // A producer keeps the batch size with which it was created.
-      if (this.written.maxBatchBytes > batchBytes) this.restart()
+      if (this.written.maxBatchBytes > batchBytes) this.restarting.abort()
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
@@ -230,7 +248,7 @@ export class TaskRunner {
     })
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
-    const isChecked = await loop.add(lostDeletions({ client, part, partition, state, progress }))
+    const isChecked = await loop.add(lostDeletions({ ...task, progress }))
     // Up to here, a recreated topic must be detected again after a crash.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()

@@ -1,16 +1,15 @@
 import { join } from 'node:path'
 import type { Client } from '@millrace/client'
-import { changelogOf, type Part, type Topology } from '../graph/topology.ts'
+import { leaderEpochs, predatesRestore } from './epochs.ts'
+import { describeLogs, inputTopics, type TaskScope } from './logs.ts'
 import type { RunSettings } from './options.ts'
-import { isRecent } from './restore.ts'
+import { isOld } from './restore.ts'
 import { Snapshots } from './snapshots.ts'
-import { State } from './state.ts'
+import { State, type StatePosition } from './state.ts'
 
-export interface TaskStateParts {
+export interface TaskStateParts extends TaskScope {
   readonly client: Client
-  readonly topology: Topology
   readonly settings: RunSettings
-  readonly part: Part
   /** The name of the task. */
   readonly id: string
   readonly signal: AbortSignal
@@ -27,7 +26,7 @@ export function stateDirOf({ stateDir }: RunSettings, application: string): stri
   return join(stateDir, application)
 }
 
-/** Opens the state of a task. Without local state, it starts from the latest snapshot. */
+/** Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the latest snapshot. */
 export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
   const { topology, settings, id, signal, part } = parts
   const { log } = settings
@@ -35,12 +34,24 @@ export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
   const snapshots = hasSnapshots
     ? new Snapshots({ ...settings.snapshots, folder: `${topology.name}/${id}`, log, signal })
     : null
-  const fill = async (path: string): Promise<void> => {
-    if (snapshots === null) return
-    const present = await changelogIds(parts)
-    await snapshots.restore(path, (position) => isRecent(position, present))
+  const topics = await describeLogs(parts.client, parts)
+  const epochs = leaderEpochs(topics)
+  const changelogs = topics.filter(({ name }) => !inputTopics(part).includes(name))
+  // The changelogs must still have all changes that came after a snapshot.
+  const isUsable = (position: StatePosition): boolean =>
+    changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
+    !isOld(position.completeAt, Date.now()) &&
+    !predatesRestore(position, epochs)
+  const open = (): Promise<State> =>
+    State.open(join(stateDirOf(settings, topology.name), id), async (path) => snapshots?.restore(path, isUsable))
+  let state = await open()
+  if (predatesRestore(state.position, epochs)) {
+    log.warn({ task: id }, 'the cluster was restored from a backup, so the local state is rebuilt')
+    await state.discard()
+    state = await open()
   }
-  const state = await State.open(join(stateDirOf(settings, topology.name), id), fill)
+  // They reach the disk with the first change.
+  state.position = { ...state.position, epochs }
   return {
     state,
     snapshots,
@@ -49,10 +60,4 @@ export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
       await state.close()
     },
   }
-}
-
-async function changelogIds({ client, topology, part }: TaskStateParts): Promise<Record<string, string>> {
-  const topics = new Set(part.stores.map((store) => changelogOf(topology.name, store)))
-  const found = await client.admin.describeTopics([...topics])
-  return Object.fromEntries(found.map(({ name, topicId }) => [name, topicId]))
 }

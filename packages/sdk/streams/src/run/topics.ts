@@ -1,6 +1,7 @@
 import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
 import {
   BatchError,
+  type CallOptions,
   type Client,
   isAuthorizationError,
   KafkaError,
@@ -22,8 +23,12 @@ interface TopicCounts {
 }
 
 /** Those of the topics that exist. Rejects if the user may not see one: a listing would omit it, as if it did not exist. */
-export async function findTopics({ admin }: Client, names: readonly string[]): Promise<TopicMetadata[]> {
-  const outcomes = await admin.describeTopics([...new Set(names)]).catch((error: unknown) => {
+export async function findTopics(
+  { admin }: Client,
+  names: readonly string[],
+  options: CallOptions = {},
+): Promise<TopicMetadata[]> {
+  const outcomes = await admin.describeTopics([...new Set(names)], options).catch((error: unknown) => {
     throwUnless(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, error)
     return error instanceof BatchError ? error.outcomes : []
   })

@@ -5,7 +5,7 @@ import { nameOfPart, type Part, type Topology } from '../graph/topology.ts'
 import { type ClientHandle, openClient } from './connection.ts'
 import { unwrapDenial } from './denial.ts'
 import { GlobalTables } from './global-tables.ts'
-import { GrowthWatch } from './growth-watch.ts'
+import { InputWatch } from './input-watch.ts'
 import { LocalCopies } from './local-copies.ts'
 import { Members, taskName } from './members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
@@ -14,7 +14,7 @@ import { Queries } from './queries.ts'
 import { Rollout } from './rollout.ts'
 import { Standby } from './standby.ts'
 import { Standbys } from './standbys.ts'
-import { checkNames, checkTopology, type Versions } from './stored-topology.ts'
+import { checkNames, checkTopology, storeAgain, type Versions } from './stored-topology.ts'
 import { StorePlaces } from './store-places.ts'
 import type { TaskSurroundings } from './task-loop.ts'
 import { TaskRunner, type TaskStatus } from './task-runner.ts'
@@ -59,7 +59,7 @@ export class Worker implements AsyncDisposable {
   private readonly copies: LocalCopies
   private readonly standbys: Standbys
   private readonly queries: Queries
-  private readonly watch: GrowthWatch
+  private readonly watch: InputWatch
   private readonly runners = new Map<string, TaskRunner>()
   /** The tasks that are stopping. The group does not wait for those that it has dropped. */
   private readonly stopping = new Set<Promise<void>>()
@@ -81,7 +81,7 @@ export class Worker implements AsyncDisposable {
       log: settings.log,
       hasTasks: () => this.group.parts.length > 0,
       share: () => this.group.share(this.works),
-      pause: () => this.runners.forEach((runner) => runner.restart()),
+      pause: () => void this.restartTasks(),
     })
     this.members = new Members({
       address,
@@ -96,15 +96,15 @@ export class Worker implements AsyncDisposable {
       places: new StorePlaces(topology, counts),
       members: this.members,
       runners: this.runners,
-      globals: () => this.globals?.state ?? null,
+      globals: () => this.globals?.loadedState ?? null,
       address,
       timeoutMs: settings.queryTimeoutMs,
     })
-    this.watch = new GrowthWatch({
+    this.watch = new InputWatch({
       ...parts,
       topics: [...topology.parts, topology.globals].flatMap(({ sources }) => sources.map(({ topic }) => topic)),
       log: settings.log,
-      grown: () => this.grow(),
+      changed: (change) => this.adapt(change),
     })
     this.group = this.createGroup()
   }
@@ -144,7 +144,9 @@ export class Worker implements AsyncDisposable {
 
   /** Resolves when the group has assigned the tasks. @internal */
   async join(): Promise<void> {
-    this.globals = await GlobalTables.open(this.parts, (error) => this.fail(error))
+    await this.watch.look()
+    const pauseTasks = (): Promise<unknown> => this.restartTasks()
+    this.globals = await GlobalTables.open({ ...this.parts, pauseTasks }, (error) => this.fail(error))
     this.group.share(this.works)
     await Promise.race([this.assigned.promise, this.end.promise])
     // From here on an error must not be lost, so this is a promise that nobody has handled yet.
@@ -185,7 +187,7 @@ export class Worker implements AsyncDisposable {
         this.rollout.assigned(workers)
         this.standbys.place(members.standbys(this.standbys.all.map(({ id }) => id)))
         this.assigned.resolve()
-        this.watch.look()
+        void this.watch.look()
       },
       onFailed: (error) => this.fail(explained(topology.name, error)),
       // The owner of the client has closed it.
@@ -236,9 +238,21 @@ export class Worker implements AsyncDisposable {
     return this.closing
   }
 
-  /** Partitions were added to an input. */
-  private async grow(): Promise<void> {
+  /** Resolves when no task processes records. Each then waits for its `turn`. */
+  private restartTasks({ commit = true } = {}): Promise<unknown> {
+    return Promise.all([...Array.from(this.runners.values(), (runner) => runner.restart({ commit })), ...this.stopping])
+  }
+
+  /** Partitions were added to an input, or the cluster was restored from a backup. */
+  private async adapt(change: 'grown' | 'restored'): Promise<void> {
     const { client, topology, counts, settings } = this.parts
+    this.globals?.restart()
+    if (change === 'restored') {
+      settings.log.warn({}, 'the cluster was restored from a backup, so all tasks resume from the restore point')
+      void this.restartTasks({ commit: false })
+      this.standbys.place(new Set())
+      await storeAgain(client, this.parts)
+    }
     const next = await prepareTopics(client, topology, settings).catch((error: Error) => {
       if (!isRetriable(error) && this.closing === null) this.fail(error)
       throw error
@@ -246,8 +260,7 @@ export class Worker implements AsyncDisposable {
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
     // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.
-    for (const runner of this.runners.values()) runner.restart()
-    this.globals?.restart()
+    void this.restartTasks()
     this.group.share(this.works)
   }
 
@@ -265,7 +278,8 @@ export class Worker implements AsyncDisposable {
         partition: task.part,
         group: this.group,
         ready,
-        turn: (signal) => this.rollout.turn(signal),
+        watch: this.watch,
+        turn: (signal) => this.rollout.turn(signal).then(() => globals.loaded(signal)),
         global: (store) => globals.store(store),
         failed: (error) => this.fail(error),
       }),

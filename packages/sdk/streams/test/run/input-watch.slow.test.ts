@@ -10,6 +10,6 @@ it('a running task reads the new partition of the smaller of its inputs', async 
   await expect.poll(() => worker.tasks.map(({ state }) => state)).toEqual(['running', 'running'])
   await cluster.client.admin.createPartitions('refunds', 2)
   await cluster.client.producer().send({ topic: 'refunds', partition: 1, value: 'tea' })
-  worker['watch'].look()
+  await worker['watch'].look()
   expect(await cluster.records('out', { count: 1 })).toMatchObject([{ value: 'tea' }])
 })

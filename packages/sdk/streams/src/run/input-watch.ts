@@ -1,0 +1,56 @@
+import type { Logger } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { type Epochs, leaderEpochs, predatesRestore } from './epochs.ts'
+import { findTopics, type PartitionCounts } from './topics.ts'
+
+const LOOK_MS = 10_000
+
+export interface InputWatchDeps {
+  readonly client: Client
+  /** The topics that are read. */
+  readonly topics: readonly string[]
+  readonly counts: PartitionCounts
+  readonly log: Logger
+  /** Refreshes `counts`. If it rejects, the next check calls it again. */
+  readonly changed: (change: 'grown' | 'restored') => Promise<void>
+}
+
+/** Detects that partitions were added to the inputs of a running application, or that its cluster was restored from a backup. */
+export class InputWatch {
+  private readonly deps: InputWatchDeps
+  private readonly timer = setInterval(() => void this.look(), LOOK_MS).unref()
+  private readonly closing = new AbortController()
+  private looking: Promise<void> | null = null
+  private lookedAt = -Infinity
+  private epochs: Epochs = {}
+
+  constructor(deps: InputWatchDeps) {
+    this.deps = deps
+  }
+
+  /** Checks now, unless the last check is younger than `maxAgeMs`. Never rejects. */
+  async look(maxAgeMs = 0): Promise<void> {
+    if (performance.now() - this.lookedAt < maxAgeMs) return
+    await (this.looking ??= this.compare()
+      .catch((error: unknown) => {
+        if (!this.closing.signal.aborted) this.deps.log.warn({ error }, 'cannot check the inputs for new partitions')
+      })
+      .finally(() => (this.looking = null)))
+  }
+
+  close(): void {
+    clearInterval(this.timer)
+    this.closing.abort()
+  }
+
+  private async compare(): Promise<void> {
+    const { client, topics, counts, changed } = this.deps
+    const present = await findTopics(client, topics, { signal: this.closing.signal })
+    const epochs = leaderEpochs(present)
+    const hasGrown = present.some(({ name, partitions }) => partitions.length > (counts.get(name) ?? Infinity))
+    if (predatesRestore({ epochs: this.epochs }, epochs)) await changed('restored')
+    else if (hasGrown) await changed('grown')
+    this.epochs = { ...this.epochs, ...epochs }
+    this.lookedAt = performance.now()
+  }
+}

@@ -1,0 +1,51 @@
+import { MillraceError } from '@millrace/base'
+import type { Client, TopicMetadata } from '@millrace/client'
+import { changelogOf, type Part, type Topology } from '../graph/topology.ts'
+
+/** A partition that a task reads or restores from, as it is now. */
+export interface Log {
+  readonly topicId: string
+  readonly earliest: number
+  /** The last stable offset. */
+  readonly stable: number
+  readonly latest: number
+}
+
+/** By topic. */
+export type Logs = ReadonlyMap<string, Log>
+
+export interface TaskScope {
+  readonly topology: Topology
+  readonly part: Part
+  readonly partition: number
+}
+
+export function inputTopics({ sources }: Part): string[] {
+  return [...new Set(sources.map(({ topic }) => topic))]
+}
+
+/** The inputs and changelogs of a task. */
+export function describeLogs({ admin }: Client, { topology, part }: TaskScope): Promise<readonly TopicMetadata[]> {
+  const changelogs = part.stores.map((store) => changelogOf(topology.name, store))
+  return admin.describeTopics([...new Set([...inputTopics(part), ...changelogs])])
+}
+
+/** Omits inputs that lack the task's partition: those that are not joined can have different partition counts. */
+export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
+  const { partition } = task
+  const topics = (await describeLogs(client, task)).filter(({ partitions }) => partition < partitions.length)
+  const read = async ({ name: topic, topicId }: TopicMetadata): Promise<[string, Log]> => {
+    const range = await client.admin.offsets(topic, partition)
+    const [stable] = await client.admin.partitionOffsets([{ topic, partition }], 'last-stable')
+    if (typeof stable !== 'number') throw leaderless(topic, partition)
+    return [topic, { topicId, stable, ...range }]
+  }
+  return new Map(await Promise.all(topics.map(read)))
+}
+
+export function leaderless(topic: string, partition: number): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `Partition ${partition} of topic ${topic} currently has no leader.`, {
+    retriable: true,
+    fix: 'Start the brokers that host it.',
+  })
+}

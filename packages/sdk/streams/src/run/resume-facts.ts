@@ -1,0 +1,50 @@
+import { type Client, type NewOffset, type TopicOrigin, topicOrigin } from '@millrace/client'
+import { describe } from '../graph/describe.ts'
+import { Lineage } from '../graph/lineage.ts'
+import { changelogOf } from '../graph/topology.ts'
+import { inputTopics, type Logs, readLogs, type TaskScope } from './logs.ts'
+import { aboutIn, wasSet } from './offset-metadata.ts'
+import { type ProcessedOffset, readProcessed } from './processed-offsets.ts'
+import { firstChangelog, ownTopics, type ResumeFacts } from './resume.ts'
+
+type Known = TaskScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
+
+/** Reads the facts for `decideResumption`. Those that are expensive or need more ACLs are read only if the group's offsets leave doubt. */
+export async function readResumeFacts(client: Client, task: Known): Promise<ResumeFacts> {
+  const lineage = new Lineage(describe(task.topology))
+  const logs = await readLogs(client, task)
+  const inputs = inputTopics(task.part).filter((topic) => logs.has(topic))
+  const fed = lineage.fedBy(inputs).map((step) => firstChangelog(task, step))
+  const others = [...new Set([...ownTopics(task), ...fed])].filter((topic) => !logs.has(topic))
+  const ids = new Map(Array.from(logs, ([topic, { topicId }]) => [topic, topicId]))
+  if (others.length > 0) for (const one of await client.admin.describeTopics(others)) ids.set(one.name, one.topicId)
+
+  const own = task.committed.filter(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
+  const hasOtherId = (commit: NewOffset): boolean => ![undefined, ids.get(commit.topic)].includes(aboutIn(commit).id)
+  const isInDoubt = fed.length > 0 && (own.length < inputs.length || own.some(wasSet) || own.some(hasOtherId))
+  const processed = isInDoubt ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
+  const origins = new Map<string, TopicOrigin | null>()
+  if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, `${task.topology.name}-topology`)))
+    for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))
+  const unapplied = own.length === 0 ? await findUnapplied(client, task, logs) : null
+  return { ...task, lineage, logs, ids, origins, processed, unapplied }
+}
+
+async function readOrigin({ admin }: Client, topic: string): Promise<TopicOrigin | null> {
+  return topicOrigin(new Map((await admin.topicConfigs(topic)).map(({ name, value }) => [name, value])))
+}
+
+async function findUnapplied(client: Client, task: Known, logs: Logs): Promise<string | null> {
+  const { topology, part, partition, position } = task
+  const hasOffsets = part.sources.some(({ topic }) => position.offsets[topic] !== undefined)
+  for (const store of part.stores) {
+    const topic = changelogOf(topology.name, store)
+    const { topicId, earliest = 0, latest = 0 } = logs.get(topic) ?? {}
+    const isApplied = hasOffsets && (position.topicIds[topic] ?? topicId) === topicId
+    const offset = Math.max(earliest, isApplied ? (position.changelogs[store.name] ?? 0) : 0)
+    if (offset >= latest) continue
+    for await (const _ of client.consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' }))
+      return topic
+  }
+  return null
+}
