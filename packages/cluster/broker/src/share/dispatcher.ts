@@ -4,7 +4,7 @@ import { DeliveryMachine, type DeliveryRules } from '@millrace/share'
 import { Archiver } from './archiver.ts'
 import { LockTimer } from './lock-timer.ts'
 import { bytesOf, LogSlices } from './log-slices.ts'
-import { fieldsOf, type Leadership } from './services.ts'
+import { fieldsOf, followEpoch, type Leadership } from './services.ts'
 import type { LoadedState } from './state-loading.ts'
 import { StateWriter, type WriterOwner } from './state-writer.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
@@ -82,14 +82,16 @@ export class Dispatcher implements WriterOwner {
     return this.writer.isIdle && this.machine.counts.archiving === 0
   }
 
-  /** Applies the current settings and bounds of the log. Returns an error if this broker does not lead in the same epoch any more. */
+  /** Applies the current settings and bounds of the log. Returns an error if the leadership has ended. */
   refresh(): ErrorCode {
-    const { services, key, replica, leaderEpoch } = this.leadership
+    const { services, key, replica } = this.leadership
     const { revision } = this.machine
     const replicaRevision = replica.revision
     const settings = services.settingsOf(key.groupId)
     if (settings === this.settings && replicaRevision !== null && replicaRevision === this.replicaRevision)
       return ErrorCode.NONE
+    followEpoch(this.leadership)
+    const { leaderEpoch } = this.leadership
     const { error, offset: start } = replica.earliestOffset(leaderEpoch)
     if (error !== ErrorCode.NONE) return error
     this.replicaRevision = replicaRevision

@@ -1,4 +1,4 @@
-import type { RateLimitedLog, World } from '@millrace/base'
+import { ErrorCode, type RateLimitedLog, type World } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import type { ShareSettings } from '@millrace/settings'
 import type { DeliveryCounters } from '@millrace/share'
@@ -28,12 +28,24 @@ export interface ShareServices {
   settingsOf(groupId: string): ShareSettings
 }
 
-/** A share partition under one leader epoch of this broker. */
+/** A share partition while this broker leads it without interruption. */
 export interface Leadership {
   readonly services: ShareServices
   readonly key: SharePartitionKey
   readonly replica: Replica
-  readonly leaderEpoch: number
+  /** Only `followEpoch` changes it. */
+  leaderEpoch: number
+}
+
+/**
+ * Continues a leadership, and with it the locks, in a leader epoch that began without an election, as when a follower is removed. Only the very next epoch
+ * qualifies: after a gap, another broker may have led and changed the state. An unclean election of the same broker may have truncated its log.
+ */
+export function followEpoch(leadership: Leadership): void {
+  const { services, key, replica, leaderEpoch } = leadership
+  const partition = services.image.topics.get(key.topicId)?.partitions[key.partition]
+  if (partition === undefined || partition.leaderEpoch === leaderEpoch || partition.lineEpoch > leaderEpoch) return
+  if (replica.earliestOffset(leaderEpoch + 1).error === ErrorCode.NONE) leadership.leaderEpoch++
 }
 
 /** Names the share partition in the log. */

@@ -73,6 +73,8 @@ export class FakeReplica {
   readonly topic = 'jobs'
   revision = 0
   leaderEpoch = 0
+  /** The epoch of the last unclean election. */
+  lineEpoch = 0
   isLeader = false
   readonly watchers = new Set<() => void>()
   private readonly log: FakeLog

@@ -94,7 +94,11 @@ export class Scenario {
       this.rig.deadLetters = state as 'on'
       this.rig.metadataChanged()
     },
-    elect: ([id]) => this.rig.elect(this.broker(id)),
+    elect: ([id, kind]) => {
+      const broker = this.broker(id)
+      this.rig.elect(broker)
+      if (kind === 'unclean') broker.replica.lineEpoch = broker.replica.leaderEpoch
+    },
     depose: ([id]) => this.rig.depose(this.broker(id)),
     pause: ([seconds = '']) => this.rig.world.time.sleep(Number.parseInt(seconds) * 1000),
     'reset-offsets': ([offset]) => void this.rig.execute(StateAction.reset, { startOffset: Number(offset) }),
