@@ -5,6 +5,7 @@ import { observedHandler, type RunContext } from '../group/handling/run-handler.
 import { withDefaults } from '../options.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
+import { describeThrown } from '../thrown.ts'
 import { sleep } from '../world.ts'
 import type { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
@@ -25,7 +26,7 @@ const MAX_WARNINGS = 100
  * Calls the handler, and decides what becomes of the record.
  *
  * The broker drops a record whose last delivery ends without an accept or a reject, and tells nobody. So a worker never releases a failed record into
- * its last delivery: it makes the remaining attempts itself. The last delivery is left for a record whose worker died, and takes it to `deadLetter`.
+ * its last deliveries: it makes the remaining attempts itself. They are left for a record whose workers died, and the very last takes it to `deadLetter`.
  */
 export class Attempts<K, V> {
   private readonly context: AttemptContext<K, V>
@@ -86,8 +87,24 @@ export class Attempts<K, V> {
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
   }
 
+  /** Whether the record must run alone; see `Isolation`. */
+  isSuspect(job: Job): boolean {
+    return job.deliveryCount >= this.firstSuspectDelivery
+  }
+
+  /** A handler that throws has not crashed its worker, so its record must not become a suspect: ordinary retries would then run one at a time. */
+  retriesElsewhere(job: Job): boolean {
+    return this.mayRelease(job) && job.deliveryCount + 1 < this.firstSuspectDelivery
+  }
+
   async close(): Promise<void> {
     await this.deadLetters?.close()
+  }
+
+  /** A record is a suspect at the last two deliveries that reach the handler, but never at its first. */
+  private get firstSuspectDelivery(): number {
+    const lastHandled = this.context.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)
+    return Math.max(2, lastHandled - 1)
   }
 
   /**
@@ -144,13 +161,14 @@ export class Attempts<K, V> {
 
   private reject(job: Job, { error, attempts }: HandlerFailure): Verdict {
     const { cluster, config, group } = this.context
+    const { name, message } = describeThrown(error)
     const advice =
       config.deadLetterTopic === null
         ? 'To keep such records, set deadLetter, or errors.deadletterqueue.topic.name of the group.'
         : `The dead letter topic of the group is ${config.deadLetterTopic}.`
     cluster.world.warn(
       'MILLRACE_JOB_REJECTED',
-      `group ${group}: ${job.name} is rejected after attempt ${attempts}, and will not be delivered again: ${String(error)}. ${advice}`,
+      `group ${group}: ${job.name} is rejected after attempt ${attempts}, and will not be delivered again: ${name}: ${message}. ${advice}`,
     )
     return 'reject'
   }

@@ -68,7 +68,10 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       demand: () => this.worker?.demand() ?? null,
       acquired: (jobs) => this.worker?.add(jobs),
       ended: (job, error) => this.ended(job, error),
-      stepped: () => this.stepped?.(),
+      stepped: () => {
+        this.worker?.dispatch()
+        this.stepped?.()
+      },
       fail: this.fail,
     })
     this.member = new ShareMember({
@@ -83,7 +86,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
 
   /**
    * Joins the group, and calls the handler for each record until the queue is closed. A record is accepted when its handler resolves. When the handler
-   * throws, the record is released after the delay of `retry`, to any worker. After the last attempt or a `NonRetriableError` it is written to
+   * throws, the record is attempted again after the delay of `retry`, by any worker. After the last attempt or a `NonRetriableError` it is written to
    * `deadLetter`, or rejected. Rejects if the worker cannot continue, for example because it lacks an ACL. Call it only once.
    */
   async run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>
@@ -132,11 +135,16 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { sessions } = this
     return new Worker({
       world: this.cluster.world,
+      group: this.options.group,
       concurrency,
       prefetchBytes: this.options.prefetchBytes ?? FETCHING_DEFAULTS.prefetchBytes,
       attempt: (job) => attempts.make(job),
       isDeadLetter: (job) => attempts.isDeadLetter(job),
       mayRelease: (job) => attempts.mayRelease(job),
+      retriesElsewhere: (job) => attempts.retriesElsewhere(job),
+      isSuspect: (job) => attempts.isSuspect(job),
+      isSettled: () => sessions.isSettled,
+      mayRenew: () => this.config.mayRenew,
       refresh: () => this.config.refresh(),
       expire: (nowMs) => sessions.expire(nowMs),
       finished: (job) => (job.loss === null ? sessions.changed() : this.report(job, job.loss)),
@@ -200,7 +208,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     // Locks do not depend on membership, so the partitions can go to other workers while the handlers end.
     this.leaving.abort()
     const left = this.member.leave()
-    const draining = this.cluster.world.after(DRAIN_MS, () => worker.halt()).unref()
+    const draining = this.cluster.world.after(DRAIN_MS, () => worker.endDrain()).unref()
     await new Promise<void>((resolve) => {
       this.stepped = () => void (worker.isIdle && sessions.isIdle && resolve())
       sessions.changed()

@@ -14,6 +14,8 @@ export const ACKNOWLEDGE: typeof ShareAcknowledgeApi = { ...ShareAcknowledgeApi,
 export interface Demand {
   readonly maxRecords: number
   readonly maxBytes: number
+  /** Whether a broker without records should respond soon. */
+  readonly isBrief?: boolean
 }
 
 const RECORD_LIMIT_MODE = 1

@@ -86,6 +86,11 @@ export class ShareSession {
     return !this.isBusy && this.locks.survey().expiresMs === Number.POSITIVE_INFINITY
   }
 
+  /** Whether it awaits no response, and has no outcome to send. */
+  get isSettled(): boolean {
+    return !this.isBusy && !this.locks.survey().hasOutcomes
+  }
+
   /** Sends the request that is due, if there is one. Returns the time at which something is due without another change. */
   step(demand: Demand | null, nowMs: number): number {
     this.locks.expire(nowMs)
@@ -99,7 +104,8 @@ export class ShareSession {
     // An outcome cannot be sent while the broker holds a fetch. A job that has run for long is unlikely to end in the next few milliseconds.
     const waitMs = Math.ceil(Math.min(Math.max(MIN_WAIT_MS, (nowMs - takenMs) / 2), MAX_WAIT_MS, this.lockMs / 6))
     if (renewMs <= nowMs) void this.acknowledge(this.locks.take({ renews: true }))
-    else if (isWanted && this.notBeforeMs <= nowMs) this.fetchOrAcknowledge(demand, waitMs)
+    else if (isWanted && this.notBeforeMs <= nowMs)
+      this.fetchOrAcknowledge(demand, demand.isBrief === true ? MIN_WAIT_MS : waitMs)
     else if (hasOutcomes || keepAliveMs <= nowMs) void this.acknowledge(this.locks.take({ renews: false }))
     else return Math.min(renewMs, keepAliveMs, isWanted ? this.notBeforeMs : renewMs)
     return expiresMs
@@ -254,20 +260,26 @@ export class ShareSession {
   private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): void {
     let failure: KafkaError | null = null
     let hasRecords = false
-    for (const [key, data] of results) {
-      const place = this.joined.get(key)
-      if (place === undefined || this.isClosed) continue
-      const error = errorOf(place, data)
-      if (error !== null) this.partitionFailed(place, data, error)
-      else if (data.acquiredRecords.length > 0) this.keep(place, data, sentMs)
-      failure ??= error
-      hasRecords ||= data.acquiredRecords.length > 0
+    let jobs: readonly Job[] = []
+    try {
+      for (const [key, data] of results) {
+        const place = this.joined.get(key)
+        if (place === undefined || this.isClosed) continue
+        const error = errorOf(place, data)
+        if (error !== null) this.partitionFailed(place, data, error)
+        else if (data.acquiredRecords.length > 0) jobs = jobs.concat(this.keep(place, data, sentMs))
+        failure ??= error
+        hasRecords ||= data.acquiredRecords.length > 0
+      }
+    } finally {
+      // Together, so that none starts ahead of a suspect. Also before a corrupt batch, because each lock needs an outcome.
+      if (jobs.length > 0) this.context.acquired(jobs)
     }
     if (failure !== null && !hasRecords) this.backOff(failure)
     else this.failures = 0
   }
 
-  private keep(place: SharePartition, data: PartitionData, sentMs: number): void {
+  private keep(place: SharePartition, data: PartitionData, sentMs: number): readonly Job[] {
     const { world, options } = this.context.cluster
     const acquired = acquiredOf(place, data)
     const nowMs = world.now()
@@ -279,7 +291,7 @@ export class ShareSession {
     options.telemetry.counts.recordsRead += acquired.jobs.length
     options.tracing?.received({ ...place, group: this.context.identity.groupId }, acquired.jobs.length)
     this.locks.add(place, acquired)
-    this.context.acquired(acquired.jobs)
+    return acquired.jobs
   }
 
   private partitionFailed(place: SharePartition, data: PartitionData, error: KafkaError): void {

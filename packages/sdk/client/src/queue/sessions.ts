@@ -43,6 +43,10 @@ export class ShareSessions {
     return [...this.sessions.values()].every(({ isIdle }) => isIdle)
   }
 
+  get isSettled(): boolean {
+    return [...this.sessions.values()].every(({ isSettled }) => isSettled)
+  }
+
   /** Records of partitions that are no longer assigned keep their locks, and are still acknowledged. */
   assign(topics: readonly string[], assignment: ShareAssignment): void {
     const { cluster } = this.context
@@ -82,7 +86,7 @@ export class ShareSessions {
     const all = demand()
     const count = Math.max(1, [...this.sessions.values()].filter(({ wanted }) => wanted.size > 0).length)
     const maxBytes = Math.min(all?.maxBytes ?? 0, cluster.options.maxFrameBytes / 2)
-    const each = all && { maxRecords: Math.ceil(all.maxRecords / count), maxBytes: Math.ceil(maxBytes / count) }
+    const each = all && { ...all, maxRecords: Math.ceil(all.maxRecords / count), maxBytes: Math.ceil(maxBytes / count) }
     for (const session of this.sessions.values()) this.wakeAt(session.step(each, nowMs), nowMs)
     stepped()
   }

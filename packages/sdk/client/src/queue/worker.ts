@@ -1,11 +1,11 @@
-import type { ClientTimer, ClientWorld } from '../world.ts'
+import type { ClientTimer } from '../world.ts'
 import type { Verdict } from './attempts.ts'
+import { Isolation, type IsolationDeps } from './isolation.ts'
 import type { Job } from './job.ts'
 import type { Acknowledgement } from './options.ts'
 import type { Demand } from './requests.ts'
 
-interface WorkerContext {
-  readonly world: ClientWorld
+interface WorkerContext extends IsolationDeps {
   readonly concurrency: number
   readonly prefetchBytes: number
   /** Rejects if the worker cannot continue. */
@@ -14,6 +14,8 @@ interface WorkerContext {
   readonly isDeadLetter: (job: Job) => boolean
   /** Whether the record has enough deliveries left. */
   readonly mayRelease: (job: Job) => boolean
+  /** Whether a record that has failed is released for its next attempt. */
+  readonly retriesElsewhere: (job: Job) => boolean
   /** Brings the delivery limit up to date. Never rejects. */
   readonly refresh: () => Promise<void>
   /** Gives up the locks that may have expired. */
@@ -40,6 +42,8 @@ const SLICE_MS = 20
 /** Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that waits for a retry has no slot. */
 export class Worker {
   private readonly context: WorkerContext
+  private readonly isolation: Isolation
+  /** For a slot. Suspects wait in `isolation` instead. */
   private readonly waiting = new Set<Job>()
   private readonly delayed = new Map<Job, ClientTimer>()
   private running = 0
@@ -54,37 +58,45 @@ export class Worker {
 
   constructor(context: WorkerContext) {
     this.context = context
+    this.isolation = new Isolation(context, () => {
+      this.dispatch()
+      context.changed()
+    })
     this.hoardCheck = context.world.every(HOARD_MS / 4, () => this.releaseHoard()).unref()
   }
 
   get isIdle(): boolean {
-    return this.running === 0 && this.waiting.size === 0 && this.delayed.size === 0
+    return this.running === 0 && this.waiting.size === 0 && this.delayed.size === 0 && !this.isolation.isActive
   }
 
   /** How much to take now; null for nothing. */
   demand(): Demand | null {
     const { world, concurrency, prefetchBytes } = this.context
-    const ahead = Math.min(MAX_AHEAD, Math.floor(this.paceAt(world.now())))
+    const nowMs = world.now()
+    const ahead = Math.min(MAX_AHEAD, Math.floor(this.paceAt(nowMs)))
     const maxRecords = Math.min(concurrency + ahead - this.running - this.waiting.size, 0x7fffffff)
     const maxBytes = prefetchBytes - this.bytes
-    return this.state === 'working' && maxRecords > 0 && maxBytes > 0 ? { maxRecords, maxBytes } : null
+    const hasRoom = this.state === 'working' && maxRecords > 0 && maxBytes > 0
+    return hasRoom ? this.isolation.limit({ maxRecords, maxBytes }, nowMs) : null
   }
 
   add(jobs: readonly Job[]): void {
     const { world, isDeadLetter } = this.context
+    const toHandle: Job[] = []
     for (const job of jobs) {
       this.bytes += job.bytes
       if (isDeadLetter(job)) void this.run(job, world.now())
       else if (this.state === 'halted') this.finish(job, 'release')
-      else this.waiting.add(job)
+      else toHandle.push(job)
     }
+    for (const job of this.isolation.admit(toHandle)) this.waiting.add(job)
     this.dispatch()
   }
 
   /** Forgets a job whose lock is lost. One that is running keeps its slot until its handler returns. */
   lost(job: Job): void {
     this.delayed.get(job)?.cancel()
-    if (this.waiting.delete(job) || this.delayed.delete(job)) this.bytes -= job.bytes
+    if (this.waiting.delete(job) || this.delayed.delete(job) || this.isolation.remove(job)) this.bytes -= job.bytes
   }
 
   /** Takes no more records, and releases those that wait for a retry. */
@@ -97,17 +109,30 @@ export class Worker {
     }
   }
 
+  /** Fills the free slots with the suspects that still wait, because a release costs them as much as a crash. Then halts. */
+  endDrain(): void {
+    const { world, concurrency, expire } = this.context
+    expire(world.now())
+    for (const job of this.isolation.end())
+      if (this.running < concurrency) void this.run(job, world.now())
+      else this.finish(job, 'release')
+    this.halt()
+  }
+
   /** Also releases the records that have not started. */
   halt(): void {
     this.state = 'halted'
     this.hoardCheck.cancel()
     this.slice?.timer.cancel()
     this.drain()
-    for (const job of this.waiting) this.releaseWaiting(job)
+    for (const job of [...this.isolation.end(), ...this.waiting]) this.releaseWaiting(job)
   }
 
-  private dispatch(): void {
+  /** Starts the jobs that may start now. */
+  dispatch(): void {
     const { world, concurrency, expire } = this.context
+    this.dispatchSuspects()
+    if (this.isolation.isActive) return
     for (const job of this.waiting) {
       if (this.running >= concurrency) return
       const nowMs = world.now()
@@ -115,6 +140,16 @@ export class Worker {
       // The process was paused, and another worker may have the record.
       if (job.lockedUntilMs <= nowMs) expire(nowMs)
       if (this.waiting.delete(job)) void this.run(job, nowMs)
+    }
+  }
+
+  private dispatchSuspects(): void {
+    const { world, concurrency, expire } = this.context
+    while (this.isolation.isActive && this.running < concurrency) {
+      expire(world.now())
+      const job = this.isolation.next(this.running)
+      if (job === null) return
+      void this.run(job, world.now())
     }
   }
 
@@ -137,6 +172,7 @@ export class Worker {
       if (job.loss === null) fail(error)
     }
     this.running--
+    this.isolation.remove(job)
     if (verdict === 'accept') this.count(startMs)
     if (typeof verdict === 'string') this.finish(job, verdict)
     else if (this.state === 'working' && job.loss === null) this.delay(job, verdict)
@@ -147,12 +183,12 @@ export class Worker {
 
   /** Decides about a release only when it is due, because the broker drops the record if its delivery limit was lowered meanwhile. */
   private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
-    const { world, refresh, mayRelease } = this.context
+    const { world, refresh, retriesElsewhere } = this.context
     const due = async (): Promise<void> => {
       if (next === 'retry') await refresh()
       if (!this.delayed.delete(job)) return
       if (next === 'dead letter') return this.run(job, world.now())
-      if (mayRelease(job)) return this.finish(job, 'release')
+      if (retriesElsewhere(job)) return this.finish(job, 'release')
       job.attempt++
       this.waiting.add(job)
       this.dispatch()

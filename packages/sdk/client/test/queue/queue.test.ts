@@ -65,8 +65,8 @@ test('a failed record is released after its delay, keeps its lock meanwhile, and
   expect(third - second).toBeGreaterThanOrEqual(16_000)
 })
 
-test('attempts beyond the delivery limit are made without a release, so the last delivery stays in reserve', async () => {
-  const model = new ShareModel({ deliveryLimit: 3 })
+test('attempts beyond the delivery limit are made without a release, so the last deliveries stay in reserve', async () => {
+  const model = new ShareModel({ deliveryLimit: 4 })
   model.append(['bad'])
   const attempts: number[] = []
   const { told } = start(model, { retry: { attempts: 6 } }, (_, { attempt }) => attempts.push(attempt) && fail())
