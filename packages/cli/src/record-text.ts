@@ -25,13 +25,18 @@ type PrintedRecord = ConsumedRecord & Partial<Pick<DecodedRecord, 'decoded'>>
 /** One line of JSON for each record. */
 export function jsonLines(records: readonly PrintedRecord[]): string {
   return records
-    .map(({ topic, partition, offset, timestamp, key, value, headers, decoded }) => {
-      const place = JSON.stringify({ topic, partition, offset, timestamp }).slice(0, -1)
-      const shown = JSON.stringify(headers.map((header) => ({ key: header.key, value: jsonData(header.value) })))
-      const parts = `"key":${partText(key, decoded?.key)},"value":${partText(value, decoded?.value)},"headers":${shown}`
-      return `${place},${parts}${schemaText('key', decoded?.key)}${schemaText('value', decoded?.value)}}\n`
+    .map((record) => {
+      const { topic, partition, offset, timestamp } = record
+      return jsonLine({ topic, partition, offset, timestamp }, record)
     })
     .join('')
+}
+
+/** A line of JSON with these fields, followed by the content of the record. */
+export function jsonLine(fields: object, { key, value, headers, decoded }: PrintedRecord): string {
+  const shown = JSON.stringify(headers.map((header) => ({ key: header.key, value: jsonData(header.value) })))
+  const parts = `"key":${partText(key, decoded?.key)},"value":${partText(value, decoded?.value)},"headers":${shown}`
+  return `${JSON.stringify(fields).slice(0, -1)},${parts}${schemaText('key', decoded?.key)}${schemaText('value', decoded?.value)}}\n`
 }
 
 function partText(bytes: Uint8Array | null, decoded: DecodedPart | null = null): string {

@@ -7,10 +7,12 @@ import type {
   DeadLetterProgress,
   SendBackResult,
 } from '@millrace/client'
+import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printJson, printTable, shown, writeOut } from '../output.ts'
-import { jsonData } from '../record-text.ts'
+import { jsonData, jsonLine } from '../record-text.ts'
+import type { DecodeOptions } from '../schemas/consumed-records.ts'
 import { onEndSignal } from '../signals.ts'
 import { givenTime } from '../times.ts'
 
@@ -18,6 +20,14 @@ interface FilterOptions extends ClusterOptions, Omit<DeadLetterFilter, 'since' |
   readonly since?: string
   readonly until?: string
 }
+
+interface ShowOptions extends FilterOptions, DecodeOptions {
+  readonly limit: number
+}
+
+type Decoded = DecodedRecord['decoded']
+
+const NOT_DECODED: Decoded = { key: null, value: null }
 
 interface SendOptions extends FilterOptions {
   readonly origin: string
@@ -62,25 +72,43 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
     )
 }
 
-export async function showDeadLetters(
-  topic: string,
-  options: FilterOptions & { readonly limit: number },
-): Promise<void> {
+export async function showDeadLetters(topic: string, options: ShowOptions): Promise<void> {
   const filter = { ...filterOf(options), onProgress: progressLines() }
+  const decode = await openDecoder(options)
   await withClient(options, async ({ deadLetters }) => {
     let count = 0
     for await (const letter of deadLetters.read(topic, filter)) {
       if (count === options.limit && count > 0) return note('There are more dead letters. --limit 0 prints all.')
-      await writeOut(options.json === true ? letterJson(letter) : `${count === 0 ? '' : '\n'}${letterText(letter)}`)
+      const decoded = await decode(letter)
+      if (options.json === true) await writeOut(letterJson(letter, decoded))
+      else await writeOut(`${count === 0 ? '' : '\n'}${letterText(letter, decoded)}`)
       count++
     }
     if (count === 0) note('No dead letters were found.')
   })
 }
 
-function letterJson({ key, value, headers, ...facts }: DeadLetter): string {
-  const shownHeaders = headers.map((header) => ({ key: header.key, value: jsonData(header.value) }))
-  return `${JSON.stringify({ ...facts, key: jsonData(key), value: jsonData(value), headers: shownHeaders })}\n`
+/** Scripts get the bytes unless they ask for more. People see dead letters even without the registry, whose outage may be their cause. */
+async function openDecoder(options: ShowOptions): Promise<(letter: DeadLetter) => Promise<Decoded>> {
+  const isRequired = options.decode === true
+  if (options.json === true && !isRequired) return async () => NOT_DECODED
+  const giveUp = (error: Error): null => {
+    if (isRequired) throw error
+    note(`Keys and values are not decoded; check --registry. ${shown(error.message)}`)
+    return null
+  }
+  const { openDecode } = await import('../schemas/consumed-records.ts')
+  let decode = await openDecode({ ...options, decode: true }).catch(giveUp)
+  return async (letter) => {
+    // The schemas belong to the subjects of the origin.
+    const records = await decode?.([{ ...letter, topic: letter.origin ?? letter.topic }]).catch(giveUp)
+    if (records === null) decode = null
+    return records?.[0]?.decoded ?? NOT_DECODED
+  }
+}
+
+function letterJson({ key, value, headers, ...facts }: DeadLetter, decoded: Decoded): string {
+  return jsonLine(facts, { ...facts, key, value, headers, decoded })
 }
 
 const STATES = {
@@ -90,7 +118,7 @@ const STATES = {
   'no-payload': 'cannot be sent back: its writer did not copy the record',
 }
 
-function letterText(letter: DeadLetter): string {
+function letterText(letter: DeadLetter, decoded: Decoded): string {
   const { origin, originPartition, originOffset, writer, timesSentBack } = letter
   const rows: (readonly [string, string | number | null])[] = [
     ['Dead letter', `${letter.partition}:${letter.offset} (${STATES[letter.state]})`],
@@ -104,8 +132,8 @@ function letterText(letter: DeadLetter): string {
     ['Sent back', timesSentBack === 0 ? null : `${countOf(timesSentBack, 'time')} before`],
     ['Cause', letter.cause],
     ['Error', errorText(letter)],
-    ['Key', dataText(letter.key)],
-    ['Value', dataText(letter.value)],
+    ['Key', partText(letter.key, decoded.key)],
+    ['Value', partText(letter.value, decoded.value)],
     ...letter.headers.map(({ key, value }) => ['Header', `${key}=${dataText(value)}`] as const),
     ...((letter.stack || null)?.split('\n').map((line, at) => [at === 0 ? 'Stack' : '', line] as const) ?? []),
   ]
@@ -124,7 +152,7 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
     report(progress)
   }
   const rules = { ...filterOf(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
-  // Aborts the open transaction, which would otherwise block the consumers of the origin until its timeout.
+  // Ends the open transaction, which would otherwise block the consumers of the origin until its timeout.
   onEndSignal(() => stopping.abort())
   const result = await withClient(options, ({ deadLetters }) => deadLetters.sendBack(topic, rules)).catch(
     (thrown: unknown) => {
@@ -144,7 +172,7 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
 
 function interrupted(): MillraceError {
   return new MillraceError('REQUEST_REFUSED', 'The command was interrupted.', {
-    fix: 'Run it again to continue. No record is sent twice.',
+    fix: 'Run it again to continue. It skips the records that were sent.',
   })
 }
 
@@ -213,6 +241,13 @@ function oneLine(text: string | null): string {
 function timeText(timestamp: number): string {
   const date = new Date(timestamp)
   return timestamp < 0 || Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '')
+}
+
+function partText(bytes: Uint8Array | null, decoded: DecodedPart | null): string {
+  if (decoded === null) return dataText(bytes)
+  return decoded.error === null
+    ? (decoded.text ?? dataText(bytes))
+    : `${dataText(bytes)} (not decoded: ${decoded.error})`
 }
 
 function dataText(bytes: Uint8Array | null): string {

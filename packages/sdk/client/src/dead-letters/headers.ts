@@ -11,11 +11,12 @@ const SENT_BACK = 'millrace-sent-back'
 type Fields = ReadonlyMap<string, Uint8Array | null>
 
 interface Writer {
-  readonly prefix: string
-  /** For a prefix that other headers have, too: the names that belong to the writer. */
-  readonly names?: RegExp
-  /** The header that is written first. Those before it belong to an earlier failure. */
-  readonly first: RegExp
+  /** Matches the keys of its headers, and captures the name. */
+  readonly keys: RegExp
+  /** The same for its headers that other writers add too, and that therefore do not identify it. */
+  readonly sharedKeys?: RegExp
+  /** The header that is written first. Those before it belong to an earlier failure. Null if all its headers describe the attempts of one failure. */
+  readonly first: RegExp | null
   /** Headers that apply even if they precede `first`. */
   readonly anywhere?: RegExp
   failure(fields: Fields): Partial<DeadLetterFailure>
@@ -23,7 +24,7 @@ interface Writer {
 
 const WRITERS: readonly Writer[] = [
   {
-    prefix: '__connect.errors.',
+    keys: /^__connect\.errors\.(.*)/,
     first: /^topic$/,
     failure: (fields) => ({
       ...originIn(fields),
@@ -36,7 +37,7 @@ const WRITERS: readonly Writer[] = [
     }),
   },
   {
-    prefix: '__dlq.errors.',
+    keys: /^__dlq\.errors\.(.*)/,
     first: /^topic$/,
     failure: (fields) => ({
       ...originIn(fields),
@@ -47,8 +48,7 @@ const WRITERS: readonly Writer[] = [
     }),
   },
   {
-    prefix: 'millrace-',
-    names: /^(step|error|topic|partition|offset|timestamp|missing)$/,
+    keys: /^millrace-(step|error|topic|partition|offset|timestamp|missing)$/,
     first: /^step$/,
     failure: (fields) => ({
       ...originIn(fields),
@@ -58,27 +58,40 @@ const WRITERS: readonly Writer[] = [
     }),
   },
   {
-    prefix: 'kafka_dlt-',
+    keys: /^kafka_dlt-(?!original-consumer-group$)(.*)/,
+    sharedKeys: /^kafka_dlt-(original-consumer-group)$/,
     first: /^(key-)?exception-fqcn$/,
     // Spring can be configured to write these at the first failure only.
     anywhere: /^original-/,
+    failure: springFailure,
+  },
+  {
+    // Spring's @RetryableTopic. With its count of attempts, a record that is sent back would get no retry.
+    keys: /^kafka_((?:original|exception|key-exception)-.*)/,
+    sharedKeys: /^(?:kafka_dlt-(?=original-consumer-group$)|retry_topic-)(.*)/,
+    first: null,
     failure: (fields) => {
-      const exception = (name: string): string | null =>
-        text(fields, `exception-${name}`) ?? text(fields, `key-exception-${name}`)
-      return {
-        writer: 'spring',
-        failedIn: text(fields, 'original-consumer-group'),
-        origin: text(fields, 'original-topic'),
-        originPartition: binary(fields, 'original-partition'),
-        originOffset: binary(fields, 'original-offset'),
-        // Spring wraps every error of a listener in the same class.
-        error: exception('cause-fqcn') ?? exception('fqcn'),
-        message: exception('message'),
-        stack: exception('stacktrace'),
-      }
+      const nextAttempt = binary(fields, 'attempts')
+      return { ...springFailure(fields), attempts: nextAttempt === null ? null : Math.max(1, nextAttempt - 1) }
     },
   },
 ]
+
+function springFailure(fields: Fields): Partial<DeadLetterFailure> {
+  const exception = (name: string): string | null =>
+    text(fields, `exception-${name}`) ?? text(fields, `key-exception-${name}`)
+  return {
+    writer: 'spring',
+    failedIn: text(fields, 'original-consumer-group'),
+    origin: text(fields, 'original-topic'),
+    originPartition: binary(fields, 'original-partition'),
+    originOffset: binary(fields, 'original-offset'),
+    // Spring wraps every error of a listener in the same class.
+    error: exception('cause-fqcn') ?? exception('fqcn'),
+    message: exception('message'),
+    stack: exception('stacktrace'),
+  }
+}
 
 const UNKNOWN: DeadLetterFailure = {
   writer: null,
@@ -113,7 +126,7 @@ export function headersToSend({ headers, timesSentBack }: DeadLetter): readonly 
 }
 
 function writerOf({ key }: RecordHeader): Writer | undefined {
-  return WRITERS.find(({ prefix, names }) => key.startsWith(prefix) && (names?.test(key.slice(prefix.length)) ?? true))
+  return WRITERS.find(({ keys }) => keys.test(key))
 }
 
 /** Separates the headers of the newest failure from those that the record had before it. */
@@ -123,11 +136,16 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
   const headers: RecordHeader[] = []
   let isEarlier = false
   for (const header of all.toReversed()) {
-    const name = header.key.slice(writer.prefix.length)
-    const isOwn = writerOf(header) === writer && !fields.has(name)
-    if (isOwn && (!isEarlier || writer.anywhere?.test(name) === true)) fields.set(name, header.value)
-    else headers.push(header)
-    if (isOwn && writer.first.test(name)) isEarlier = true
+    const name = (writer.keys.exec(header.key) ?? writer.sharedKeys?.exec(header.key))?.[1]
+    if (name === undefined) headers.push(header)
+    else if (writer.first === null) {
+      // The error is that of the last attempt, and the origin that of the first: the later ones are retry topics.
+      if (!fields.has(name) || name.startsWith('original-')) fields.set(name, header.value)
+    } else if (fields.has(name) || (isEarlier && writer.anywhere?.test(name) !== true)) headers.push(header)
+    else {
+      fields.set(name, header.value)
+      isEarlier ||= writer.first.test(name)
+    }
   }
   return { fields, headers: headers.toReversed() }
 }
@@ -138,8 +156,17 @@ function hasSubstituteKey({ key }: ConsumedRecord, failure: DeadLetterFailure): 
   return writer === 'stream' && key !== null && Buffer.from(`${origin}-${originPartition}-${originOffset}`).equals(key)
 }
 
-/** Words with a digit, and UUIDs, usually identify the record and not the problem. */
-const VARIABLE = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b\w*\d\w*/gi
+/** The parts of a message that usually identify the record and not the problem. */
+const VARIABLE_PARTS = [
+  // Quoted values. The end of a long one is cut off, and an apostrophe within a word is no quote.
+  /"(?:[^"\\]|\\.)*(?:"|\\?$)|`[^`]*`|[“„][^“”„]*[”“]|‘[^‘’]*’|«[^«»]*»/u,
+  /(?<![\p{L}\d])'(?:[^']|(?<=[\p{L}\d])'(?=[\p{L}\d]))*'/u,
+  // E-mail addresses.
+  /(?<![\p{L}\w.%+'-])[\p{L}\w.%+'-]+@[\p{L}\w-]+(?:\.[\p{L}\w-]+)*/u,
+  // UUIDs, and words with a digit.
+  /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b\w*\d\w*/u,
+]
+const VARIABLE = new RegExp(VARIABLE_PARTS.map(({ source }) => source).join('|'), 'gisu')
 const CAUSE_LENGTH = 300
 
 function causeOf({ writer, failedIn, origin, error, message }: DeadLetterFailure): string {

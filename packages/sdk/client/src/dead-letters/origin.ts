@@ -6,7 +6,7 @@ import { BatchError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
-import { PROGRESS_SUFFIX } from './sent-offsets.ts'
+import { PROGRESS_SUFFIX } from './progress-topic.ts'
 import { type Call, configOf, unless } from './topic-scan.ts'
 import type { SendBackResult } from './types.ts'
 
@@ -61,6 +61,43 @@ export function expectedRejection({ name, compacted, maxBytes }: Origin, payload
   if (bytesOf(payload) * 1.01 + 2 * OVERHEAD_BYTES <= maxBytes) return null
   if (gzipSync(Buffer.concat(parts)).length + OVERHEAD_BYTES <= maxBytes) return null
   return new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, what, `the record is larger than max.message.bytes (${maxBytes})`)
+}
+
+const MAX_BATCH_BYTES = 256 << 10
+
+/**
+ * Keeps the origin from aborting a transaction of several records. Queues and other `read_uncommitted` readers would receive the written ones, and again
+ * when they are repeated. So batches stay well below the topic's limit, and a record that it might reject gets a transaction of its own.
+ */
+export class TransactionPlanner {
+  /** With an unknown limit, each record is a batch. */
+  readonly maxBatchBytes: number
+  private readonly isLimitKnown: boolean
+  /** The size up to which a record is known to be accepted. */
+  private safeBytes: number
+  private acceptsNullKey: boolean
+
+  constructor({ maxBytes, compacted }: Origin) {
+    this.isLimitKnown = Number.isFinite(maxBytes)
+    const room = this.isLimitKnown ? maxBytes - 2 * OVERHEAD_BYTES : 0
+    this.maxBatchBytes = Math.max(1, Math.min(MAX_BATCH_BYTES, Math.floor(room / 2)))
+    // A batch can exceed `maxBatchBytes` by the headers of its last record.
+    this.safeBytes = room / 4
+    this.acceptsNullKey = compacted === false
+  }
+
+  /** Keeps the order. A run stops at a rejection, so each transaction can rely on what the earlier ones have shown. */
+  split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
+    const parts: T[][] = [[]]
+    for (const one of records) {
+      const [bytes, hasKey] = [bytesOf(one.record), one.record.key !== null]
+      if (bytes <= this.safeBytes && (hasKey || this.acceptsNullKey)) parts.at(-1)?.push(one)
+      else parts.push([one], [])
+      this.acceptsNullKey ||= !hasKey
+      if (!this.isLimitKnown) this.safeBytes = Math.max(this.safeBytes, bytes)
+    }
+    return parts.filter((part) => part.length > 0)
+  }
 }
 
 export function bytesOf(payload: Payload): number {

@@ -1,3 +1,4 @@
+import { terminalText } from '@millrace/base'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
 import { deadLetterOf } from './headers.ts'
 import { REPEAT_WINDOW, Repeats } from './repeats.ts'
@@ -87,7 +88,8 @@ function matcherOf({
   except = [],
 }: DeadLetterFilter): (letter: DeadLetter) => boolean {
   const excluded = new Set(except.map(({ partition, offset }) => `${partition}:${offset}`))
-  const words = cause?.toLowerCase()
+  // A list ends a long message with an ellipsis.
+  const words = cause === undefined ? undefined : asListed(cause.replace(/(?<=\S\s*)…$/, ''))
   return (letter) =>
     (origin === undefined || letter.origin === origin) &&
     (since === undefined || letter.timestamp >= since) &&
@@ -96,5 +98,10 @@ function matcherOf({
     !excluded.has(`${letter.partition}:${letter.offset}`) &&
     (words === undefined ||
       letter.cause === words ||
-      `${letter.error ?? ''}: ${letter.message ?? ''}`.toLowerCase().includes(words))
+      asListed(`${letter.error ?? ''}: ${letter.message ?? ''}`).includes(words))
+}
+
+/** An error as a table shows it, in lower case, so that text that is copied from there matches. */
+function asListed(text: string): string {
+  return terminalText(text.replaceAll(/\s+/g, ' ')).toLowerCase()
 }

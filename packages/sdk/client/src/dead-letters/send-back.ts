@@ -1,13 +1,21 @@
 // Sends dead letters back exactly once. Each transaction holds records and the marks that they were sent. All runs on a topic share a transactional id,
 // and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
+import { closeOnAbort, CloseLimit } from '../closing.ts'
 import { AbortError, KafkaError, TimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
-import type { SentRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import { headersToSend } from './headers.ts'
-import { bytesOf, expectedRejection, type Origin, originOf, type Payload, readersOf } from './origin.ts'
+import {
+  bytesOf,
+  expectedRejection,
+  type Origin,
+  originOf,
+  type Payload,
+  readersOf,
+  TransactionPlanner,
+} from './origin.ts'
 import { type Selected, Selection } from './selection.ts'
 import { SentOffsets } from './sent-offsets.ts'
 import type { Call } from './topic-scan.ts'
@@ -15,7 +23,8 @@ import type { DeadLetterPosition, SendBackOptions, SendBackResult } from './type
 
 const TRANSACTION_RECORDS = 1_000
 const TRANSACTION_BYTES = 4 << 20
-const BATCH_BYTES = 64 << 10
+/** When a run is stopped, its open transaction has this long to commit. After an abort, queues would receive its records twice. */
+const STOP_GRACE_MS = 5_000
 /** With a rate, the records of a second are spread over this many transactions. */
 const TRANSACTIONS_PER_SECOND = 4
 /** The limit of the topic decides which records are too large, and not that of the producer. */
@@ -63,6 +72,9 @@ class Run {
   private readonly call: Call
   private readonly parts: RunParts
   private readonly options: SendBackOptions
+  private readonly planner: TransactionPlanner
+  /** Aborts the open transaction. */
+  private readonly overdue = new AbortController()
   private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0 }
   /** The `first` of each dead letter that this run sends. */
   private readonly taken = new WeakSet<DeadLetterPosition>()
@@ -78,9 +90,13 @@ class Run {
     this.call = call
     this.parts = parts
     this.options = options
+    this.planner = new TransactionPlanner(parts.origin)
   }
 
   async complete(): Promise<Pick<SendBackResult, 'sent' | 'skipped' | 'rejected'>> {
+    const { signal } = this.options
+    const grace = new CloseLimit(this.call.cluster.world, () => this.overdue.abort(signal?.reason))
+    const forgetSignal = closeOnAbort(signal, () => grace.add(STOP_GRACE_MS))
     try {
       for await (const batch of this.batches()) {
         if (this.options.dryRun === true) this.predict(batch)
@@ -91,6 +107,8 @@ class Run {
     } catch (error) {
       throw explained(error)
     } finally {
+      forgetSignal()
+      grace.end()
       await this.producer?.close()
     }
     if (this.sent > 0 && this.producer !== null) await this.parts.marks.awaitVisible(this.markOffset)
@@ -144,22 +162,21 @@ class Run {
     this.skipped.alreadySent += batch.length - unsent.length
     if (unsent.length === 0) return
     await this.pace(unsent.length)
-    for (const part of apartFromRejected(unsent, this.parts.origin))
-      if (this.rejected === null) await this.commit(producer, part)
+    for (const part of this.planner.split(unsent)) if (this.rejected === null) await this.commit(producer, part)
   }
 
   /** Deferred until there is a record to send, so that a run without any changes nothing. */
   private async takeOver(): Promise<Producer> {
-    const { marks, origin } = this.parts
+    const { marks } = this.parts
     await marks.create()
-    // A record may have fitted into its topic only with compression. Every client can read gzip.
-    const limits = { compression: 'gzip', maxBatchBytes: MAX_RECORD_BYTES, bufferBytes: MAX_RECORD_BYTES } as const
-    const batchBytes = Math.max(1, Math.min(BATCH_BYTES, Math.floor(origin.maxBytes / 2)))
     this.producer = this.call.client.producer({
       transactionalId: marks.transactionalId,
       injectTraceContext: false,
-      batchBytes,
-      ...limits,
+      // A record may have fitted into its topic only with compression. Every client can read gzip.
+      compression: 'gzip',
+      lingerMs: 0,
+      maxBatchBytes: this.planner.maxBatchBytes,
+      bufferBytes: MAX_RECORD_BYTES,
     })
     // A transaction begins only when the previous producer is fenced and its transaction has ended.
     await this.producer.transaction(() => undefined, this.call.options)
@@ -168,11 +185,10 @@ class Run {
   }
 
   private async pace(records: number): Promise<void> {
-    const { rate, signal } = this.options
+    const { rate } = this.options
     if (rate === undefined) return
     const { world } = this.call.cluster
     if (this.nextAtMs > world.now()) await sleep(world, timerMs(this.nextAtMs - world.now()), this.stopped())
-    if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
     this.nextAtMs = world.now() + (records * 1_000) / rate
   }
 
@@ -183,15 +199,20 @@ class Run {
 
   /** If a record is rejected, it bisects the batch to commit exactly the records before it. */
   private async commit(producer: Producer, batch: readonly Outgoing[]): Promise<void> {
+    const { signal } = this.options
+    if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
     const { records, committed } = this.parts.marks.mark(batch.flatMap((one) => [one, one.first]))
     try {
-      let marks: Promise<SentRecord>[] = []
-      // The function awaits no record, so that the transaction fails with the first error and not with one that follows from it.
-      await producer.transaction((transaction) => {
-        for (const { record } of batch) void transaction.send(record)
-        marks = records.map((record) => transaction.send(record))
-      }, this.call.options)
-      this.markOffset = (await marks.at(-1))?.offset ?? -1
+      this.markOffset = await producer.transaction(
+        async (transaction) => {
+          // If the marks cannot be written, no record is.
+          const marks = await Promise.all(records.map((record) => transaction.send(record)))
+          // Not awaited, so that the transaction fails with the first error and not with one that follows from it.
+          for (const { record } of batch) void transaction.send(record)
+          return marks.at(-1)?.offset ?? -1
+        },
+        { signal: this.overdue.signal },
+      )
     } catch (error) {
       if (!(error instanceof KafkaError) || 'maybeCommitted' in error) throw error
       const isRejection = REJECTIONS.has(error.code)
@@ -229,15 +250,6 @@ function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
   return { partition, offset, first, record }
 }
 
-/** A record that is likely to be rejected gets its own transaction, because `read_uncommitted` consumers would receive those aborted with it twice. */
-function apartFromRejected(batch: readonly Outgoing[], origin: Origin): (readonly Outgoing[])[] {
-  const parts: Outgoing[][] = [[]]
-  for (const one of batch)
-    if (expectedRejection(origin, one.record) === null) parts.at(-1)?.push(one)
-    else parts.push([one], [])
-  return parts.filter((part) => part.length > 0)
-}
-
 function explained(error: unknown): unknown {
   // Every record of a run has the current time.
   if (error instanceof KafkaError && error.code === ErrorCode.INVALID_TIMESTAMP)
@@ -252,6 +264,6 @@ function explained(error: unknown): unknown {
   const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`
   return new MillraceError('REQUEST_REFUSED', message, {
     cause: error,
-    fix: 'Run again when no other run is active. No record is sent twice.',
+    fix: 'Run again when no other run is active. It skips the records that were sent.',
   })
 }

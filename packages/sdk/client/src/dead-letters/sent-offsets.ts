@@ -8,10 +8,10 @@ import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
+import { PROGRESS_SUFFIX } from './progress-topic.ts'
 import { type Call, configOf, rangesOf, scan, unless } from './topic-scan.ts'
 import type { DeadLetterPosition } from './types.ts'
 
-export const PROGRESS_SUFFIX = '.sent-back'
 const PAGE_OFFSETS = 8_192
 const COUNT_BYTES = 4
 const VALUE_BYTES = COUNT_BYTES + PAGE_OFFSETS / 8

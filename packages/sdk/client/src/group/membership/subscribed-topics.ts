@@ -1,5 +1,6 @@
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
+import { withoutProgressSuffix } from '../../dead-letters/progress-topic.ts'
 import { retrying } from '../../retry.ts'
 import { AuthorizationError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
@@ -19,7 +20,7 @@ export class SubscribedTopics {
   /** How long the last listing took. */
   private lastMs = 0
 
-  /** No pattern matches a topic for which `isExcluded` is true. */
+  /** No pattern matches a topic for which `isExcluded` is true, nor the topic with the progress of sending its dead letters back. */
   constructor(cluster: Cluster, given: readonly (string | RegExp)[], isExcluded = (_name: string): boolean => false) {
     this.cluster = cluster
     this.given = given
@@ -81,7 +82,8 @@ export class SubscribedTopics {
     const dropped: string[] = []
     const patterns = this.given.filter((topic) => topic instanceof RegExp).map(forWholeNames)
     for (const { name, internal } of await this.cluster.allTopics())
-      if (!internal && !this.isExcluded(name) && patterns.some((pattern) => pattern.test(name))) listed.add(name)
+      if (!internal && !this.isExcluded(withoutProgressSuffix(name)) && patterns.some((pattern) => pattern.test(name)))
+        listed.add(name)
     for (const [name, missingSince] of this.matching)
       if (missingSince === null) this.matching.set(name, now)
       else if (now - missingSince > UNKNOWN_TOPIC_TIMEOUT_MS && !listed.has(name)) dropped.push(name)
