@@ -45,6 +45,9 @@ export class EncodeError extends Error {
   }
 }
 
+/** The value needs a field that the requested version lacks. */
+export class AbsentFieldError extends EncodeError {}
+
 /** Adds a part of the path to an error of this package, and returns the error; returns other errors unchanged. */
 export function located(error: unknown, step: string | number): unknown {
   if (error instanceof DecodeError || error instanceof EncodeError) error.enter(step)

@@ -1,4 +1,4 @@
-export { DecodeError, EncodeError, TooManyElementsError } from './errors.ts'
+export { AbsentFieldError, DecodeError, EncodeError, TooManyElementsError } from './errors.ts'
 export { between, ignorable, since, tagged, until } from './fields.ts'
 export { decode, decodeFrom, encode, encodeTo, encodeToBytes, message } from './message.ts'
 export type { Message, MessageDeclaration, Schema } from './message.ts'

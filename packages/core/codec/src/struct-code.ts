@@ -1,6 +1,6 @@
 // The two ways to read and write the fields of a struct. They must give the same values, bytes and errors.
 import { LIMITS } from '@millrace/base'
-import { EncodeError, located } from './errors.ts'
+import { AbsentFieldError, EncodeError, located } from './errors.ts'
 import { sameValue } from './fields.ts'
 import type { Reader } from './reader.ts'
 import { isSet, type TaggedField, type TagSection } from './tags.ts'
@@ -136,5 +136,5 @@ function checkStruct(value: unknown): void {
 function checkAbsent({ name, fallback }: AbsentField, value: unknown): void {
   if (sameValue(value, fallback)) return
   const reason = 'the field does not exist in this version, but has a value other than its fallback'
-  throw located(new EncodeError(reason), name)
+  throw located(new AbsentFieldError(reason), name)
 }

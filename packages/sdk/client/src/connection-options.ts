@@ -19,6 +19,10 @@ export interface ConnectionOptions {
   readonly retryTimeoutMs?: number
   /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
   readonly metadataMaxAgeMs?: number
+  /** The rack or availability zone of this process. Consumers read from a replica in it, if the brokers have a `replica.selector.class`. */
+  readonly rack?: string | undefined
+  /** The default for the option `maxRequestBytes` of all producers, including those of dead letters and streams. */
+  readonly maxRequestBytes?: number
   /** Enables TLS. `true` trusts Node's default CAs. */
   readonly tls?: boolean | TlsOptions | null | undefined
   /** SASL authentication with a password or a token. */
@@ -33,6 +37,8 @@ export const CONNECTION_FIELDS: { readonly [Name in keyof Required<ConnectionOpt
   requestTimeoutMs: optional(numberFrom(1)),
   retryTimeoutMs: optional(numberFrom(0)),
   metadataMaxAgeMs: optional(numberFrom(1)),
+  rack: optional(text),
+  maxRequestBytes: optional(numberFrom(1)),
   tls: TLS_OPTION,
   sasl: SASL_OPTION,
 }

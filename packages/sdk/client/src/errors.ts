@@ -182,7 +182,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
     'Check that the brokers are running and that the partitions of __consumer_offsets have leaders.',
   [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS]: 'Retry shortly: the coordinator is still loading its groups.',
   [ErrorCode.UNSUPPORTED_COMPRESSION_TYPE]: 'Use another codec, such as lz4: this broker does not support this one.',
-  [ErrorCode.UNSUPPORTED_VERSION]: 'Use brokers of Apache Kafka 2.8 or newer, or of the same version as this client.',
+  [ErrorCode.UNSUPPORTED_VERSION]:
+    'Use brokers of Apache Kafka 2.8 or newer, or of the same version as this client. A managed service may not offer this feature, or only in another tier.',
   [ErrorCode.SASL_AUTHENTICATION_FAILED]:
     'Check the user name and the password, or the token, and that the user has credentials for this mechanism: millrace user list.',
   [ErrorCode.UNSUPPORTED_SASL_MECHANISM]:

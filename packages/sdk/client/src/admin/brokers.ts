@@ -1,8 +1,10 @@
 import { ErrorCode } from '@millrace/base'
-import { DescribeClusterApi, UnregisterBrokerApi } from '@millrace/protocol'
+import { DescribeClusterApi, MetadataApi, UnregisterBrokerApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
+import { isUnsupported } from '../errors.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { changed, type Outcome } from './outcomes.ts'
+import { metadataRequest } from './topics.ts'
 
 /** A broker with its advertised address. */
 export interface BrokerDescription {
@@ -29,6 +31,28 @@ export interface DescribeClusterOptions extends CallOptions {
 }
 
 export async function describeCluster(call: AdminCall, includeFenced = false): Promise<ClusterDescription> {
+  const cluster = await requestDescription(call, { includeFenced }).catch((error: unknown) => {
+    if (isUnsupported(error)) return describeFromMetadata(call)
+    throw error
+  })
+  return { ...cluster, brokers: cluster.brokers.toSorted((a, b) => a.id - b.id) }
+}
+
+/** For brokers without the DescribeCluster API. */
+async function describeFromMetadata(call: AdminCall): Promise<ClusterDescription> {
+  const response = await call.toAny(MetadataApi, metadataRequest([]))
+  checkResponse(response, 'cluster')
+  const brokers = response.brokers.map(({ nodeId, host, port, rack }) => ({
+    id: nodeId,
+    host,
+    port,
+    rack,
+    fenced: false,
+  }))
+  return { clusterId: response.clusterId ?? '', controllerId: response.controllerId, brokers }
+}
+
+async function requestDescription(call: AdminCall, { includeFenced = false }): Promise<ClusterDescription> {
   const response = await call.toAny(DescribeClusterApi, (version) => ({
     includeClusterAuthorizedOperations: false,
     endpointType: 1,
@@ -43,7 +67,7 @@ export async function describeCluster(call: AdminCall, includeFenced = false): P
     fenced: isFenced,
   }))
   const { clusterId, controllerId } = response
-  return { clusterId, controllerId, brokers: brokers.toSorted((a, b) => a.id - b.id) }
+  return { clusterId, controllerId, brokers }
 }
 
 export function unregisterBroker(call: AdminCall, id: number): Promise<readonly Outcome<void>[]> {

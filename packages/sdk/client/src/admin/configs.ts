@@ -1,4 +1,9 @@
-import { DescribeConfigsApi, IncrementalAlterConfigsApi, ListConfigResourcesApi } from '@millrace/protocol'
+import {
+  DescribeConfigsApi,
+  type DescribeConfigsRequest,
+  IncrementalAlterConfigsApi,
+  ListConfigResourcesApi,
+} from '@millrace/protocol'
 import { argument, ErrorCode } from '@millrace/base'
 import { checkResponse, checkTopicResponse } from '../cluster/check-response.ts'
 import { ConnectionError } from '../errors.ts'
@@ -119,6 +124,9 @@ const TYPE_NAMES: ReadonlyMap<number, ConfigResourceType> = new Map(
   Object.entries(TYPES).map(([name, type]) => [type, name as ConfigResourceType]),
 )
 
+/** From this version on a response can have the documentation of settings. */
+const HAS_DOCUMENTATION = 3
+
 /** Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the other resources. */
 export function describeConfigs(
   call: AdminCall,
@@ -127,11 +135,11 @@ export function describeConfigs(
 ): Promise<readonly Outcome<readonly ConfigEntry[]>[]> {
   return call.each('settings', resources, (open) =>
     byBroker(open, async (broker, asked) => {
-      const request = {
+      const request = (version: number): DescribeConfigsRequest => ({
         resources: asked.map((one) => ({ ...identity(one), configurationKeys: null })),
         includeSynonyms: hasSynonyms,
-        includeDocumentation: isDocumented,
-      }
+        includeDocumentation: isDocumented && version >= HAS_DOCUMENTATION,
+      })
       const { results } = await (broker === null
         ? call.toAny(DescribeConfigsApi, request)
         : call.toBroker(broker, DescribeConfigsApi, request))

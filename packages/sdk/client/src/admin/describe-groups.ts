@@ -123,3 +123,14 @@ function described<G extends ErrorFields>(
     return convert(group as G)
   })
 }
+
+/** The states that a ListGroups response before version 4 omits, by group. A group that cannot be described has an empty one. */
+export async function missingStates(
+  connection: Connection,
+  listed: readonly { readonly groupId: string; readonly groupState: string }[],
+): Promise<ReadonlyMap<string, string>> {
+  const groups = listed.filter(({ groupState }) => groupState === '').map(({ groupId }) => groupId)
+  if (groups.length === 0) return new Map()
+  const response = await connection.send(DescribeGroupsApi, { groups, includeAuthorizedOperations: false })
+  return new Map(response.groups.map(({ groupId, groupState }) => [groupId, groupState]))
+}

@@ -28,7 +28,7 @@ import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-p
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { askEach, describeGroups, describeShareGroups } from './describe-groups.ts'
+import { askEach, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
 import type { GroupDescription } from './group-descriptions.ts'
 import { type GroupLag, lagOf, type OffsetReset, resetTargets } from './group-lag.ts'
 import { all, changed, only, type Outcome } from './outcomes.ts'
@@ -344,9 +344,10 @@ export class GroupAdmin {
     const connection = await call.cluster.broker(call.pool, broker)
     const response = await connection.send(ListGroupsApi, { statesFilter: [], typesFilter: [] })
     checkResponse(response, `groups of broker ${broker}`)
+    const states = await missingStates(connection, response.groups)
     return response.groups.map(({ groupId, protocolType, groupState, groupType }) => {
       this.coordinators.learn(groupId, { id: broker, ...connection.address })
-      return { groupId, protocolType, state: groupState, type: groupType.toLowerCase() }
+      return { groupId, protocolType, state: states.get(groupId) ?? groupState, type: groupType.toLowerCase() }
     })
   }
 }

@@ -151,7 +151,7 @@ export async function createPartitions(
   return outcomes
 }
 
-function metadataRequest(topics: readonly TopicRef[]): MetadataRequest {
+export function metadataRequest(topics: readonly TopicRef[]): MetadataRequest {
   return {
     topics: topics.map(reference),
     allowAutoTopicCreation: false,

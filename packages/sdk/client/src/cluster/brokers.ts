@@ -1,6 +1,6 @@
 import { type Address, addressText, isRetriable } from '@millrace/base'
 import { isRetriableCode } from '../error-reactions.ts'
-import { ClosedError, KafkaError } from '../errors.ts'
+import { ClosedError, isUnsupported, KafkaError } from '../errors.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions } from './connection.ts'
 import { firstResponse } from './first-response.ts'
@@ -111,7 +111,7 @@ export class Brokers {
       world,
       ask: (address, isOver) =>
         ask(address, isOver).catch((error: Error) => {
-          if (!(error instanceof ClosedError)) failed(address)
+          if (!(error instanceof ClosedError) && !isUnsupported(error)) failed(address)
           throw error
         }),
       // An expensive request must not be sent to all brokers in quick succession.

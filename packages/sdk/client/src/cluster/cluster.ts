@@ -14,6 +14,8 @@ import { MetadataRequests, type TopicErrors } from './metadata-requests.ts'
 export interface ClusterOptions extends ConnectionOptions {
   readonly bootstrap: readonly Address[]
   readonly metadataMaxAgeMs: number
+  readonly rack?: string | undefined
+  readonly maxRequestBytes?: number
   readonly retryBackoffMs: number
   readonly retryBackoffMaxMs: number
   /** How long a call is retried after retriable errors. */
@@ -118,10 +120,10 @@ export class Cluster {
     return this.topics.get(topic)?.partitions[partition]?.leader ?? -1
   }
 
-  /** Whether the metadata of a topic is missing or stale. */
-  stale(name: string): boolean {
+  /** Whether the metadata of a topic is missing or stale. With a `share` below 1: whether it has reached that share of its maximum age. */
+  stale(name: string, share = 1): boolean {
     const known = this.topics.get(name)
-    return known === undefined || this.world.now() - known.fetchedAt >= this.options.metadataMaxAgeMs
+    return known === undefined || this.world.now() - known.fetchedAt >= share * this.options.metadataMaxAgeMs
   }
 
   /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */

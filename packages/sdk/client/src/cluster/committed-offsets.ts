@@ -107,7 +107,7 @@ export async function askCommittedOffsets(
   const hasIds = topics !== null && topics.every(({ topicId }) => topicId !== ZERO_UUID)
   const response = await connection.send(hasIds ? OffsetFetchApi : OffsetFetchByNameApi, (version) =>
     version < MANY_GROUPS
-      ? { groupId, topics, groups: [], requireStable }
+      ? { groupId, topics, groups: [], requireStable: requireStable && version >= STABLE_OFFSETS }
       : { groupId: '', topics: [], groups: [{ groupId, memberId: null, memberEpoch: -1, topics }], requireStable },
   )
   const names = new Map(topics?.map(({ name, topicId }) => [topicId, name]))

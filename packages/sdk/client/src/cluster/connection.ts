@@ -1,5 +1,11 @@
 import { type Address, addressText, ErrorCode, isRetriable, VERSION } from '@millrace/base'
-import { type Api, ApiVersionsApi, encodeRequest, responseCorrelationId } from '@millrace/protocol'
+import {
+  type Api,
+  ApiVersionsApi,
+  type ApiVersionsResponse,
+  encodeRequest,
+  responseCorrelationId,
+} from '@millrace/protocol'
 import { ClosedError, ConnectionError, KafkaError, ProtocolError, TimeoutError } from '../errors.ts'
 import { authenticate } from '../security/authentication.ts'
 import { principal } from '../security/principal.ts'
@@ -7,6 +13,7 @@ import type { Authenticator } from '../security/sasl.ts'
 import type { TlsConnector } from '../security/tls.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { type ClientSocket, type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
+import { ApiVersions } from './api-versions.ts'
 import { markDenials } from './denials.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { ResponseDecoder } from './response-decoder.ts'
@@ -53,8 +60,6 @@ export function upTo<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
   return { ...api, versions: [api.versions[0], last] }
 }
 
-type VersionRange = readonly [min: number, max: number]
-
 /** A healthy broker responds within this time if it can respond from memory. */
 export const PROMPT_MS = 5_000
 
@@ -87,8 +92,7 @@ export class Connection {
   private reauthenticateAt = Number.POSITIVE_INFINITY
   private readonly frames: FrameAssembler
   private readonly decoder: ResponseDecoder
-  private versions: ReadonlyMap<number, VersionRange> = new Map()
-  private features: ReadonlyMap<string, number> = new Map()
+  private versions: ApiVersions
   private correlationId: number
   private connected = false
   /** Settles when the socket is connected, or closed. */
@@ -108,6 +112,7 @@ export class Connection {
     this.promptMs = Math.min(Math.max(minMs, options.connectTimeoutMs), options.requestTimeoutMs)
     this.address = address
     this.options = options
+    this.versions = new ApiVersions(this.name)
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))
     this.decoder = new ResponseDecoder(options.world, (error) => this.fail(error))
     this.socket = options.world.connect(address, options.tls, {
@@ -140,26 +145,19 @@ export class Connection {
 
   /** The highest version of an API that both sides support. Throws `KafkaError` UNSUPPORTED_VERSION if there is none. */
   version(api: Api): number {
-    const range = this.versions.get(api.key)
-    const version = Math.min(api.versions[1], range?.[1] ?? -1)
-    if (range === undefined || version < Math.max(api.versions[0], range[0]))
-      throw new KafkaError(
-        ErrorCode.UNSUPPORTED_VERSION,
-        `${api.name} at ${this.name}`,
-        'the broker and this client have no API version in common',
-      )
+    const version = this.versions.highest(api)
+    if (version === null) throw this.versions.unsupported(api)
     return version
   }
 
   /** Whether there is a version of an API that both sides support. */
   supports(api: Api): boolean {
-    const range = this.versions.get(api.key)
-    return range !== undefined && range[0] <= api.versions[1] && api.versions[0] <= range[1]
+    return this.versions.highest(api) !== null
   }
 
   /** The finalized level of a feature, such as `transaction.version`; 0 if it is disabled. */
   feature(name: string): number {
-    return this.features.get(name) ?? 0
+    return this.versions.feature(name)
   }
 
   /**
@@ -181,7 +179,7 @@ export class Connection {
   /** For requests without a response (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
   async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
-    const parts = encodeRequest(api as Api, this.version(api as Api), this.nextId(), this.options.clientId, request)
+    const parts = this.encode(api as Api, this.version(api as Api), request)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const written = (error?: Error | null): void => {
       if (error) reject(this.failure ?? new ConnectionError(`${this.name}: ${error.message}`))
@@ -239,15 +237,12 @@ export class Connection {
   private async requestVersions(): Promise<void> {
     const api = ApiVersionsApi as Api
     const limit = { timeoutMs: this.promptMs }
-    let response = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as VersionsResponse
+    let response = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as ApiVersionsResponse
     if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION)
-      response = (await this.sendAs(api, 0, SOFTWARE, limit)) as VersionsResponse
+      response = (await this.sendAs(api, 0, SOFTWARE, limit)) as ApiVersionsResponse
     if (response.errorCode !== ErrorCode.NONE)
       throw new KafkaError(response.errorCode as ErrorCode, `versions of ${this.name}`)
-    this.versions = new Map(
-      response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]),
-    )
-    this.features = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+    this.versions = new ApiVersions(this.name, response)
   }
 
   private async startAuthentication(): Promise<void> {
@@ -255,8 +250,11 @@ export class Connection {
     if (authenticator === null) return
     const send = async <Q, R>(api: Api<Q, R>, request: Q): Promise<R> =>
       (await this.sendAs(api, this.version(api), request, { isSasl: true })) as R
-    const { requestTimeoutMs } = this.options
-    const authenticated = authenticate(authenticator, this.name, send, () => this.options.world.random())
+    const { requestTimeoutMs, world } = this.options
+    const isRenewal = this.held !== null
+    const authenticated = authenticate(authenticator, this.address, send, () => world.random()).catch((error) => {
+      throw authenticator.rejections.classify(error, { nowMs: world.now(), isRenewal })
+    })
     const problem = `authentication to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
     // The application's password or token callback may never return.
     const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([authenticated, this.broken.promise]))
@@ -292,8 +290,8 @@ export class Connection {
     { timeoutMs = this.options.requestTimeoutMs, isSasl = false } = {},
   ): Promise<unknown> {
     this.check()
-    const id = this.nextId()
-    const parts = encodeRequest(api, version, id, this.options.clientId, request)
+    const parts = this.encode(api, version, request)
+    const id = this.correlationId
     return new Promise((resolve, reject) => {
       const late = (): void => {
         const isOpen = this.waiting.includes(waiting) || this.held?.some((one) => one.waiting === waiting) === true
@@ -310,9 +308,14 @@ export class Connection {
     if (this.failure !== null) throw this.failure
   }
 
-  private nextId(): number {
+  /** Encodes a request with the next correlation id. */
+  private encode(api: Api, version: number, request: unknown): Uint8Array[] {
     this.correlationId = (this.correlationId + 1) & 0x7fffffff
-    return this.correlationId
+    try {
+      return encodeRequest(api, version, this.correlationId, this.options.clientId, request)
+    } catch (error) {
+      throw this.versions.explain(api, error)
+    }
   }
 
   private write(parts: readonly Uint8Array[], done?: (error?: Error | null) => void): void {
@@ -388,10 +391,4 @@ export class Connection {
     }
     for (const { written } of held) written?.(error)
   }
-}
-
-interface VersionsResponse {
-  readonly errorCode: number
-  readonly apiKeys: readonly { readonly apiKey: number; readonly minVersion: number; readonly maxVersion: number }[]
-  readonly finalizedFeatures: readonly { readonly name: string; readonly maxVersionLevel: number }[]
 }

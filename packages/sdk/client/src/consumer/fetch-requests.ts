@@ -21,6 +21,8 @@ export interface FetchSettings {
 
 /** Later versions identify topics by id, so that a deleted topic's offset is not fetched from a recreated one. Upgraded clusters may lack ids. */
 const FetchByNameApi = upTo(12, FetchApi)
+/** From this version on the broker compares the epoch of the consumer's last batch with its log. */
+const DETECTS_DIVERGENCE = 12
 
 /** The offset from which a partition is read. */
 export interface FetchPosition extends IdentifiedPartition {
@@ -50,7 +52,7 @@ export async function fetchRecords(
     cluster,
     { pool, leader, partitions: positions, holdsMs: maxWaitMs },
     (connection) => {
-      const request = fetchRequest(cluster, { positions, maxBytes }, rules)
+      const request = (version: number): FetchRequest => fetchRequest(cluster, { positions, maxBytes, version }, rules)
       const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
       return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
     },
@@ -61,7 +63,7 @@ export async function fetchRecords(
 
 function fetchRequest(
   cluster: Cluster,
-  { positions, maxBytes }: Omit<FetchQuery, 'leader'>,
+  { positions, maxBytes, version }: Omit<FetchQuery, 'leader'> & { readonly version: number },
   rules: QueryOptions,
 ): FetchRequest {
   // A topic is listed again where that preserves the order, as in Kafka's Java client.
@@ -91,7 +93,7 @@ function fetchRequest(
         // Fences a stale leader that does not know of its successor yet: its log may end before this position.
         currentLeaderEpoch: cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1,
         fetchOffset: next,
-        lastFetchedEpoch: epoch,
+        lastFetchedEpoch: version >= DETECTS_DIVERGENCE ? epoch : -1,
         logStartOffset: -1,
         partitionMaxBytes: Math.min(Math.ceil(rules.maxPartitionBytes), maxBytes),
         replicaDirectoryId: ZERO_UUID,

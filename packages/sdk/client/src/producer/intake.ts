@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
 import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
@@ -6,7 +6,7 @@ import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { before } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
-import type { ClientTimer } from '../world.ts'
+import { type ClientTimer, sleep } from '../world.ts'
 import { type Accepted, RECORD_OVERHEAD_BYTES } from './batch.ts'
 import type { Flushes } from './flushes.ts'
 import type { ProducerSender } from './sender.ts'
@@ -19,6 +19,8 @@ export interface IntakeParts {
   readonly bufferBytes: number
   /** Aborted when the producer or its client is closed. */
   readonly signal: AbortSignal
+  /** It may hash something other than the key. */
+  readonly hasCustomPartitioner: boolean
   readonly chooser: { choose(record: ProducerRecord, topic: TopicMetadata): number }
 }
 
@@ -33,7 +35,7 @@ interface Held {
 }
 
 /**
- * Puts records into the batches of their partitions, in the order of `send`. A record waits while the metadata of its topic is missing, while
+ * Puts records into the batches of their partitions, in the order of `send`. A record waits while the metadata of its topic is missing or stale, while
  * its formats load something, and while the buffer is full. Later records of the topic wait behind it.
  */
 export class ProducerIntake {
@@ -76,12 +78,12 @@ export class ProducerIntake {
   /** `encoding` is given for a record whose formats have to load something first. */
   add(accepted: Accepted, now: number, encoding: Held['encoding'] = null): void {
     const { topic: name } = accepted.record
-    const topic = this.parts.cluster.known(name)
+    const topic = this.usableMetadata(accepted.record, now)
     const isNext = topic !== null && this.waitingForRoom.length === 0 && !this.waitingForTopic.has(name)
     const isNew = topic !== null && (accepted.record.partition ?? 0) >= topic.partitions.length
     if (isNext && encoding === null && this.hasRoom && !isNew) return this.place(accepted, topic, now)
     const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record) } : accepted
-    this.hold(own, isNew ? this.withPartition(own.record, encoding) : encoding)
+    this.hold(own, isNew ? this.withPartition(own.record, encoding) : encoding, topic)
   }
 
   /** Adds waiting records to their batches while the buffer has space. */
@@ -121,6 +123,15 @@ export class ProducerIntake {
     this.endDraining()
   }
 
+  /** Null if it must be requested first. With an old partition count, a key would go to another partition than from other producers. */
+  private usableMetadata({ topic, partition, key = null }: ProducerRecord, now: number): TopicMetadata | null {
+    const { cluster } = this.parts
+    const known = cluster.known(topic)
+    if (known === null || now - known.fetchedAt < cluster.options.metadataMaxAgeMs) return known
+    const needsCount = typeof partition !== 'number' && (key !== null || this.parts.hasCustomPartitioner)
+    return needsCount ? null : known
+  }
+
   /** The partition may have been added since the last metadata request. */
   private withPartition(record: ProducerRecord, encoding: Held['encoding']): Promise<ProducerRecord | Error> {
     const { cluster, signal } = this.parts
@@ -138,12 +149,11 @@ export class ProducerIntake {
     return this.parts.sender.bufferedBytes < this.parts.bufferBytes
   }
 
-  private hold(accepted: Accepted, encoding: Held['encoding']): void {
+  private hold(accepted: Accepted, encoding: Held['encoding'], known: TopicMetadata | null): void {
     this.parts.flushes.begin(accepted.epoch)
     const { topic } = accepted.record
     const waiting = this.waitingForTopic.get(topic)
     if (waiting !== undefined) return this.append(waiting, accepted, { encoding })
-    const known = this.parts.cluster.known(topic)
     if (encoding === null && known !== null) return this.append(this.waitingForRoom, accepted, { topic: known })
     const first = new Fifo<Held>()
     this.append(first, accepted, { encoding })
@@ -221,7 +231,7 @@ export class ProducerIntake {
   /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
   private async lookUp(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.parts
-    const looking = cluster.topic(name, signal).catch((error: Error) => needing('write', error))
+    const looking = this.requestMetadata(name, waiting)
     for (;;) {
       const { deadline } = (waiting.first as Held).accepted
       const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`
@@ -233,6 +243,16 @@ export class ProducerIntake {
       if (waiting.length > 0) continue
       if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
       return null
+    }
+  }
+
+  /** For a topic that was in use, an outage fails records only at their delivery timeout, as it does those in batches. */
+  private async requestMetadata(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error> {
+    const { cluster, signal } = this.parts
+    for (;;) {
+      const found = await cluster.topic(name, signal).catch((error: Error) => needing('write', error))
+      if (!isRetriable(found) || cluster.known(name) === null || waiting.length === 0) return found
+      await sleep(cluster.world, cluster.options.retryBackoffMs, signal)
     }
   }
 

@@ -26,6 +26,11 @@ interface SendingOptions {
   readonly batchBytes?: number
   /** The maximum size of a batch before compression. Default 900,000 bytes, which is below the default of `max.message.bytes` on the broker. */
   readonly maxBatchBytes?: number
+  /**
+   * The maximum size of a request. A record that does not fit fails with MESSAGE_TOO_LARGE. Default: that of the client. Without either, requests are
+   * filled up to 1,000,000 bytes, and a larger batch is sent alone.
+   */
+  readonly maxRequestBytes?: number
   /** `send` waits while this many bytes are buffered. Each record counts with 128 additional bytes. Default 32 MiB. */
   readonly bufferBytes?: number
   /**
@@ -66,6 +71,7 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
     lingerMs: optional(numberFrom(0)),
     batchBytes: optional(numberFrom(1)),
     maxBatchBytes: optional(numberFrom(1)),
+    maxRequestBytes: optional(numberFrom(1)),
     bufferBytes: optional(numberFrom(1)),
     deliveryTimeoutMs: optional(numberFrom(0)),
     requestTimeoutMs: optional(numberFrom(1)),
@@ -90,6 +96,7 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
       timeout: 'use requestTimeoutMs',
       batchSize: 'use batchBytes',
       'batch.size': 'use batchBytes',
+      'max.request.size': 'use maxRequestBytes',
       'compression.type': 'use compression',
       'compression.level': 'use compressionLevel',
       dr_cb: 'use onDelivery',
@@ -109,8 +116,10 @@ export interface SendOptions {
 export const SEND_OPTIONS = objectOf<SendOptions>('an options object', { signal: optional(abortSignal) })
 
 /** The options for sending with their defaults. */
-export type ProducerSettings = Required<Omit<SendingOptions, 'compressionLevel' | 'transactionalId'>> &
-  Pick<SendingOptions, 'compressionLevel' | 'transactionalId'>
+export type ProducerSettings = Required<
+  Omit<SendingOptions, 'compressionLevel' | 'transactionalId' | 'maxRequestBytes'>
+> &
+  Pick<SendingOptions, 'compressionLevel' | 'transactionalId' | 'maxRequestBytes'>
 
 const DEFAULTS: Omit<ProducerSettings, 'idempotent'> = {
   acks: 'all',

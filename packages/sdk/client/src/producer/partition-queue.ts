@@ -105,6 +105,11 @@ export class PartitionQueue {
     return this.batches[0] ?? null
   }
 
+  /** The size of the batch that `take` returns next, at most. */
+  get nextBytes(): number {
+    return Math.max(this.head?.size ?? 0, this.batches[this.inDoubt]?.size ?? 0)
+  }
+
   /** Whether there is a batch to which records can be added. */
   get hasOpenBatch(): boolean {
     return this.batches.at(-1)?.sealed === false

@@ -102,7 +102,15 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       sender.hasOpenBatch(topic, partition),
     )
     this.sender = sender
-    this.intake = new ProducerIntake({ cluster, sender, flushes, chooser, bufferBytes: settings.bufferBytes, signal })
+    this.intake = new ProducerIntake({
+      cluster,
+      sender,
+      flushes,
+      chooser,
+      hasCustomPartitioner: typeof partitioner !== 'string',
+      bufferBytes: settings.bufferBytes,
+      signal,
+    })
     this.transactions = transactional === null ? null : this.transactionsOf(transactional)
   }
 

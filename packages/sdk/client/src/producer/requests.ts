@@ -10,6 +10,7 @@ import type { ProducerBatch } from './batch.ts'
 import type { ProducerIds } from './idempotence.ts'
 import type { ProducerSettings } from './options.ts'
 import type { PartitionQueue } from './partition-queue.ts'
+import type { RequestSize } from './request-size.ts'
 
 /** A batch that was taken from its queue to be sent. */
 export interface SentBatch {
@@ -52,6 +53,7 @@ const RESPONSE_SLACK_MS = 5_000
 export interface RequestParts {
   readonly cluster: Cluster
   readonly options: ProducerSettings
+  readonly size: RequestSize
   /** Null without idempotence. */
   readonly ids: ProducerIds | null
   /** Aborted when the producer is closed. */
@@ -65,6 +67,7 @@ export class ProduceRequests {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
   private readonly options: ProducerSettings
+  private readonly size: RequestSize
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
   private readonly beforeRequest: () => void
@@ -75,9 +78,10 @@ export class ProduceRequests {
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
 
-  constructor({ cluster, options, ids, signal, beforeRequest }: RequestParts) {
+  constructor({ cluster, options, size, ids, signal, beforeRequest }: RequestParts) {
     this.cluster = cluster
     this.options = options
+    this.size = size
     this.ids = ids
     this.signal = signal
     this.beforeRequest = beforeRequest
@@ -111,6 +115,8 @@ export class ProduceRequests {
       const connection = await this.cluster.broker(this.pool, leader)
       this.beforeRequest()
       for (const { batch } of batches) batch.attempted()
+      const refusal = this.refuseOversized(request)
+      if (refusal !== null) return refusal
       const response =
         request.acks === 0 && !this.suspected.has(leader)
           ? this.sendWithoutResponse(leader, connection, request)
@@ -120,6 +126,18 @@ export class ProduceRequests {
     } finally {
       sent.resolve()
     }
+  }
+
+  /** Rejects a batch above `maxRequestBytes` as a broker would. Such a batch is always alone in its request. */
+  private refuseOversized({ topicData: [topic] }: ProduceRequest): ReadonlyMap<string, PartitionResponse> | null {
+    const { name, partitionData } = topic as ProduceRequest['topicData'][number]
+    const { index, records } = partitionData[0] as PartitionRecords
+    const bytes = records?.length ?? 0
+    if (!this.size.refuses(name, bytes)) return null
+    const errorMessage = `a batch of ${bytes} bytes does not fit into a request (maxRequestBytes)`
+    return new Map([
+      [keyOf(name, index), { ...UNKNOWN_OFFSET, index, errorCode: ErrorCode.MESSAGE_TOO_LARGE, errorMessage }],
+    ])
   }
 
   /** Topics are identified by id if all have one: a batch for a deleted topic could otherwise be written to the recreated one, after later batches. */

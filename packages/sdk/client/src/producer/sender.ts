@@ -10,6 +10,7 @@ import type { Flushes } from './flushes.ts'
 import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempotence.ts'
 import type { ProducerSettings } from './options.ts'
 import { PartitionQueue } from './partition-queue.ts'
+import { RequestSize } from './request-size.ts'
 import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN } from './requests.ts'
 
 /** The batches for the next request to a broker. */
@@ -31,7 +32,8 @@ export interface SenderHooks {
 }
 
 const MAX_IN_FLIGHT_PER_BROKER = 5
-const MAX_REQUEST_BYTES = 8 * 1024 * 1024
+/** Metadata is refreshed at this share of its maximum age, so that the records of a busy producer never wait for it. */
+const REFRESH_AGE = 0.9
 
 /** Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently. */
 export class ProducerSender {
@@ -39,6 +41,7 @@ export class ProducerSender {
   private readonly options: ProducerSettings
   private readonly hooks: SenderHooks
   private readonly requests: ProduceRequests
+  private readonly size: RequestSize
   private readonly queues = new Map<string, PartitionQueue[]>()
   /** Queues with batches that may be sent. A queue moves to the end after each batch. */
   private readonly active = new Set<PartitionQueue>()
@@ -62,7 +65,10 @@ export class ProducerSender {
     this.options = options
     this.hooks = hooks
     this.ids = hooks.transactional ?? (options.idempotent ? new ProducerIdentity(cluster) : null)
+    const { maxRequestBytes = cluster.options.maxRequestBytes, transactionalId } = options
+    this.size = new RequestSize(maxRequestBytes, [cluster.options.clientId, transactionalId])
     this.requests = new ProduceRequests({
+      size: this.size,
       cluster,
       options,
       ids: this.ids,
@@ -166,9 +172,14 @@ export class ProducerSender {
   private queue(topic: string, partition: number): PartitionQueue {
     let byPartition = this.queues.get(topic)
     if (byPartition === undefined) this.queues.set(topic, (byPartition = []))
-    const { ids } = this
-    const sequence = (): PartitionSequence | null => (ids === null ? null : new PartitionSequence(ids))
-    return (byPartition[partition] ??= new PartitionQueue(topic, partition, this.options, sequence()))
+    return (byPartition[partition] ??= this.newQueue(topic, partition))
+  }
+
+  private newQueue(topic: string, partition: number): PartitionQueue {
+    const { lingerMs, batchBytes } = this.options
+    const maxBatchBytes = Math.min(this.options.maxBatchBytes, this.size.maxBatchBytes(topic))
+    const sequence = this.ids === null ? null : new PartitionSequence(this.ids)
+    return new PartitionQueue(topic, partition, { lingerMs, batchBytes, maxBatchBytes }, sequence)
   }
 
   private schedule(): void {
@@ -218,13 +229,17 @@ export class ProducerSender {
       // A batch that is due and was not sent waits for a response from its leader, after which this method runs again.
       next = Math.min(next, due > now ? due : Number.POSITIVE_INFINITY, head.deadline)
     }
-    for (const [leader, { batches }] of requests) void this.send(leader, batches)
+    for (const [leader, { batches }] of requests) {
+      // Otherwise the first partitions could fill every request.
+      for (const { queue } of batches) if (this.active.delete(queue)) this.active.add(queue)
+      void this.send(leader, batches)
+    }
     this.wakeAt(next, now)
   }
 
   /** Adds the next batch of a queue to the request for its leader. Returns false if it cannot be sent now. */
   private addToRequest(queue: PartitionQueue, requests: Map<number, NextRequest>, now: number): boolean {
-    if (this.cluster.stale(queue.topic)) this.refresher.ask(queue.topic)
+    if (this.cluster.stale(queue.topic, REFRESH_AGE)) this.refresher.ask(queue.topic)
     const leader = this.cluster.leader(queue.topic, queue.partition)
     const topicId = this.cluster.known(queue.topic)?.topicId ?? queue.topicId
     // After a leader change, the batches in flight to the old leader must complete first. The new leader could
@@ -240,14 +255,15 @@ export class ProducerSender {
     queue.missingSince = null
     const request = requests.get(leader) ?? { batches: [], bytes: 0 }
     if ((this.inFlight.get(leader) ?? 0) >= MAX_IN_FLIGHT_PER_BROKER) return false
-    if (request.bytes > MAX_REQUEST_BYTES) {
+    const bytes = this.size.estimate(queue.topic, queue.nextBytes)
+    if (request.bytes > 0 && request.bytes + bytes > this.size.capacity) {
       // The batch is sent with the next request.
       this.schedule()
       return false
     }
     const batch = queue.take()
     request.batches.push({ queue, batch })
-    request.bytes += batch.size
+    request.bytes += bytes
     requests.set(leader, request)
     return true
   }

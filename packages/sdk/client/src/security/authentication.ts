@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { type Address, addressText, ErrorCode } from '@millrace/base'
 import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
 import type { Authenticator, SaslExchange } from './sasl.ts'
@@ -16,14 +16,14 @@ const LATEST_RENEWAL = 0.95
  */
 export async function authenticate(
   authenticator: Authenticator,
-  broker: string,
+  broker: Address,
   send: SendFirst,
   random: () => number,
 ): Promise<number> {
-  const what = `authentication to ${broker} ${authenticator.name}`
+  const what = `authentication to ${addressText(broker)} ${authenticator.name}`
   const { errorCode, mechanisms } = await send(SaslHandshakeApi, { mechanism: authenticator.mechanism })
   if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, refusal(errorCode, mechanisms))
-  const exchange = authenticator.begin()
+  const exchange = authenticator.begin(broker)
   let lifetimeMs = 0
   let step = await next(what, exchange)
   while (step.done !== true) {

@@ -1,5 +1,7 @@
+import type { Address } from '@millrace/base'
 import { noText } from './authentication.ts'
 import { oauthbearer, type TokenOptions, tokenSubject } from './oauthbearer.ts'
+import { Rejections } from './rejections.ts'
 import { scram } from './scram.ts'
 
 /** Authentication with a user name and a password. */
@@ -21,18 +23,21 @@ export interface Authenticator {
   readonly mechanism: string
   /** For messages, such as `as alice with PLAIN`. */
   readonly name: string
+  readonly rejections: Rejections
   /** The user name, or the subject of the last token; null if that has none. */
   user(): string | null
-  begin(): SaslExchange
+  begin(broker: Address): SaslExchange
 }
 
 export function authenticatorOf(options: SaslOptions): Authenticator {
+  const rejections = new Rejections()
   const { mechanism } = options
   if (mechanism !== 'OAUTHBEARER') {
     const { username } = options
     return {
       mechanism,
       name: `as ${username} with ${mechanism}`,
+      rejections,
       user: () => username,
       begin: () => withPassword(options),
     }
@@ -46,6 +51,7 @@ export function authenticatorOf(options: SaslOptions): Authenticator {
   return {
     mechanism,
     name: 'with a token (OAUTHBEARER)',
+    rejections,
     user: () => subject,
     begin: () => oauthbearer({ ...options, token }),
   }

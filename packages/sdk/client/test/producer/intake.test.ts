@@ -188,3 +188,17 @@ it('a producer ends in time although the partition of its records has lost its l
   await within(5_000, producer.close({ timeoutMs: 10 }))
   expect((await Promise.allSettled(sent)).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
 })
+
+it('a producer that was idle hashes keys with the current partition count, also after an outage', async () => {
+  await using cluster = await FakeCluster.start()
+  const { partitions } = cluster.topic('orders', 2)
+  const records = Array.from({ length: 20 }, (_, at) => ({ topic: 'orders', key: `customer-${at}`, value: 'x' }))
+  const idle = cluster.client({ retryTimeoutMs: 0 }).producer()
+  await idle.sendAll(records)
+  partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
+  cluster.script(MetadataApi, () => 'close', 3)
+  cluster.time.skip(3_600_000)
+  const sent = await idle.sendAll(records)
+  const expected = await cluster.client().producer().sendAll(records)
+  expect(sent.map(({ partition }) => partition)).toEqual(expected.map(({ partition }) => partition))
+})

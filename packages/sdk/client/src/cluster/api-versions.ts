@@ -1,0 +1,39 @@
+import { ErrorCode } from '@millrace/base'
+import { AbsentFieldError } from '@millrace/codec'
+import type { Api, ApiVersionsResponse } from '@millrace/protocol'
+import { KafkaError } from '../errors.ts'
+
+/** The API versions and features of one broker. */
+export class ApiVersions {
+  private readonly broker: string
+  private readonly ranges: ReadonlyMap<number, ApiVersionsResponse['apiKeys'][number]>
+  private readonly features: ReadonlyMap<string, number>
+
+  /** Without a response nothing is supported. */
+  constructor(broker: string, response?: ApiVersionsResponse) {
+    this.broker = broker
+    this.ranges = new Map(response?.apiKeys.map((range) => [range.apiKey, range]))
+    this.features = new Map(response?.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+  }
+
+  /** The highest version that both sides support; null if there is none. */
+  highest({ key, versions }: Api): number | null {
+    const range = this.ranges.get(key)
+    if (range === undefined || range.minVersion > versions[1] || range.maxVersion < versions[0]) return null
+    return Math.min(versions[1], range.maxVersion)
+  }
+
+  feature(name: string): number {
+    return this.features.get(name) ?? 0
+  }
+
+  unsupported(api: Api, detail = 'the broker and this client have no API version in common'): KafkaError {
+    return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `${api.name} at ${this.broker}`, detail)
+  }
+
+  /** Translates the error of a request that needs a later version than the broker has. Returns other errors as they are. */
+  explain(api: Api, error: unknown): unknown {
+    if (!(error instanceof AbsentFieldError)) return error
+    return this.unsupported(api, `the broker supports only version ${this.highest(api)}, which lacks ${error.path}`)
+  }
+}
