@@ -1,6 +1,7 @@
 import { argument } from '@millrace/base'
 import type { RecordFormats } from '@millrace/client'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
+import { SERVICES } from './imitation/services.ts'
 import { durationMs } from './test-clock.ts'
 import type { Delays, TestClusterOptions } from './test-cluster.ts'
 import type { TestTopic } from './test-topics.ts'
@@ -34,6 +35,8 @@ export const OPTIONS = objectOf<TestClusterOptions>(
     nodes: optional(wholeFrom(1)),
     topics: optional(valuesOf(TOPIC, 'an object of topics by their names')),
     properties: optional(valuesOf(argument.simple, 'an object of settings')),
+    imitate: optional(oneOf(...Object.keys(SERVICES))),
+    racks: optional(argument.listOf(text, 'a list of rack names')),
     http: optional(flag),
     tieredStorage: optional(flag),
     registry: optional(flag),

@@ -1,6 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { clearTimeout, setTimeout } from 'node:timers'
-import { type Logger, MillraceError, type RaftStoreFactory, RateLimitedLog, type Tls } from '@millrace/base'
+import {
+  type ByteStreams,
+  type Logger,
+  MillraceError,
+  type RaftStoreFactory,
+  RateLimitedLog,
+  type Tls,
+} from '@millrace/base'
 import {
   type DirectNetwork,
   MemoryDisk,
@@ -18,6 +25,7 @@ import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { DEFAULTS } from './arguments.ts'
 import { BreakableDisk } from './faults/disk.ts'
 import { ClientNetwork } from './faults/clients.ts'
+import { type Imitation, withImitation } from './imitation/gateway.ts'
 import { MEMORY_BUCKET_URL } from './node-settings.ts'
 import { withPresentTimestamps } from './present-timestamps.ts'
 import type { TestClock } from './test-clock.ts'
@@ -28,6 +36,8 @@ export interface SharedWorld {
   readonly clock: TestClock
   /** The objects of the cluster's own bucket. */
   readonly objects: Map<string, Uint8Array>
+  /** Called for each listener; null if the cluster imitates no service. */
+  readonly newImitation: (() => Imitation) | null
 }
 
 /** One run of a node, from start to exit. */
@@ -147,7 +157,7 @@ export class ClusterNode {
       disk: this.disk.disk,
       raftStore: this.raftStore,
       openObjectStore: (url) => (url === MEMORY_BUCKET_URL ? new MemoryObjectStore(objects) : openObjectStore(url)),
-      streams: withPresentTimestamps(this.clients, clock),
+      streams: this.forClients(this.clients),
       log: this.log,
       fatal: (_, cause) => {
         running.failure = String(cause)
@@ -165,12 +175,20 @@ export class ClusterNode {
     return running
   }
 
+  private forClients(streams: ByteStreams): ByteStreams {
+    const { clock, newImitation } = this.shared
+    return withPresentTimestamps(
+      newImitation === null ? streams : withImitation(streams, newImitation(), this.log),
+      clock,
+    )
+  }
+
   /** Client TLS connections can be interrupted, too. Nodes communicate in memory, without TLS. */
   private tls(): Tls {
     const { clock } = this.shared
     const inner = new NodeTls(this.log, new RateLimitedLog(this.log, clock))
     return {
-      streams: async (settings) => withPresentTimestamps(this.clients.over(await inner.streams(settings)), clock),
+      streams: async (settings) => this.forClients(this.clients.over(await inner.streams(settings))),
       peers: (settings, nodes) => inner.peers(settings, nodes),
       certificates: () => inner.certificates(),
     }

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import { type Admin, type Application, aclsFor, type ConnectionOptions, type NewAcl } from '@millrace/client'
+import { IAM_REGION, signIamToken } from './imitation/iam-tokens.ts'
+import type { ImitatedService } from './imitation/services.ts'
 import { caCertificate, jaasText, securedListener } from './secured-listener.ts'
 
 /** The security options of a test cluster. */
@@ -28,6 +30,7 @@ export interface TestLogin {
 /** An application of a test. Its user gets a new name by default. */
 export type TestApplication = Omit<Application, 'user'> & { readonly user?: string }
 
+type Mechanism = 'PLAIN' | 'SCRAM-SHA-512' | 'AWS_MSK_IAM'
 type Properties = Readonly<Record<string, string>>
 
 /** The cluster's own methods authenticate as this user, so that they work whatever the ACLs are. */
@@ -57,17 +60,24 @@ export class ClusterSecurity {
   private readonly acls: readonly NewAcl[]
   private readonly hasAuthorizer: boolean
   private readonly defaultUser: string
+  /** How the users that exist from the start authenticate. */
+  private readonly mechanism: Mechanism
   private readonly passwords: Map<string, string>
   private applications = 0
 
-  constructor(bootstrap: string[], options: SecurityOptions, properties: Properties) {
+  constructor(
+    bootstrap: string[],
+    options: SecurityOptions & { readonly imitate?: ImitatedService },
+    properties: Properties,
+  ) {
     const { users, acls } = options
     const isDefault = users === undefined && acls === undefined && !Object.keys(properties).some(isSecuritySetting)
     const secured = options.secured ?? (isDefault && process.env['MILLRACE_TEST_SECURED'] === '1')
     this.bootstrap = bootstrap
     this.users = users ?? {}
     this.acls = [...(secured ? ORDINARY_ACLS : []), ...(acls ?? [])]
-    this.isSecured = secured || users !== undefined || acls !== undefined
+    this.mechanism = options.imitate === 'msk-iam' ? 'AWS_MSK_IAM' : 'PLAIN'
+    this.isSecured = secured || this.mechanism === 'AWS_MSK_IAM' || users !== undefined || acls !== undefined
     this.hasAuthorizer = secured || acls !== undefined || (this.isSecured && Boolean(properties[AUTHORIZER]))
     this.defaultUser = secured ? ORDINARY_USER : SUPER_USER
     const passwords = { ...users, [SUPER_USER]: newPassword(), [this.defaultUser]: newPassword() }
@@ -88,14 +98,31 @@ export class ClusterSecurity {
 
   /** The login of `cluster.client`. */
   get defaultLogin(): TestLogin {
-    return this.loginOf(this.defaultUser, 'PLAIN')
+    return this.loginOf(this.defaultUser, this.mechanism)
   }
 
   login(user: string): TestLogin {
-    if (this.passwords.has(user)) return this.loginOf(user, Object.hasOwn(this.users, user) ? 'PLAIN' : 'SCRAM-SHA-512')
+    if (this.passwords.has(user))
+      return this.loginOf(user, Object.hasOwn(this.users, user) ? this.mechanism : 'SCRAM-SHA-512')
     throw new MillraceError('REQUEST_REFUSED', `The test cluster has no user ${user}.`, {
       fix: 'Add it to the option users, or call cluster.addApplication.',
     })
+  }
+
+  password(user: string): string | undefined {
+    return this.passwords.get(user)
+  }
+
+  /** Whether the option `acls` gives a user the permission that MSK requires for idempotent writes. */
+  mayWriteIdempotently(user: string): boolean {
+    if (!this.hasAuthorizer || user === SUPER_USER) return true
+    const matching = this.acls.filter(
+      ({ resourceType, principal, operation }) =>
+        resourceType === 'cluster' &&
+        [`User:${user}`, 'User:*'].includes(principal) &&
+        ['idempotent-write', 'all'].includes(operation),
+    )
+    return matching.length > 0 && matching.every(({ permission }) => permission !== 'deny')
   }
 
   /** Stores the users and ACLs of the options in a new cluster. */
@@ -117,26 +144,36 @@ export class ClusterSecurity {
     return this.login(user)
   }
 
-  private loginOf(user: string, mechanism: 'PLAIN' | 'SCRAM-SHA-512'): TestLogin {
+  private loginOf(user: string, mechanism: Mechanism): TestLogin {
     const { bootstrap } = this
     const addresses = { 'bootstrap.servers': bootstrap.join() }
     if (!this.isSecured) return { user, connection: { bootstrap }, clientProperties: addresses }
     const password = this.passwords.get(user) as string
     const ca = caCertificate()
-    const module = mechanism === 'PLAIN' ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule'
+    const sasl: ConnectionOptions['sasl'] =
+      mechanism === 'AWS_MSK_IAM'
+        ? { mechanism: 'OAUTHBEARER', token: () => signIamToken(user, password) }
+        : { mechanism, username: user, password }
     return {
       user,
-      connection: { bootstrap, tls: { ca }, sasl: { mechanism, username: user, password } },
+      connection: { bootstrap, tls: { ca }, sasl },
       clientProperties: {
         ...addresses,
         'security.protocol': 'SASL_SSL',
         'ssl.truststore.type': 'PEM',
         'ssl.truststore.certificates': ca.trim().replaceAll(/\s+/g, ' '),
         'sasl.mechanism': mechanism,
-        'sasl.jaas.config': `org.apache.kafka.common.security.${module} required username=${jaasText(user)} password=${jaasText(password)};`,
+        'sasl.jaas.config': jaasConfig(mechanism, user, password),
       },
     }
   }
+}
+
+function jaasConfig(mechanism: Mechanism, user: string, password: string): string {
+  if (mechanism === 'AWS_MSK_IAM')
+    return `software.amazon.msk.auth.iam.IAMLoginModule required awsRegion="${IAM_REGION}" awsAccessKeyId=${jaasText(user)} awsSecretAccessKey=${jaasText(password)};`
+  const module = mechanism === 'PLAIN' ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule'
+  return `org.apache.kafka.common.security.${module} required username=${jaasText(user)} password=${jaasText(password)};`
 }
 
 function isSecuritySetting(key: string): boolean {

@@ -17,6 +17,9 @@ import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
 import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
 import type { ClusterSecurity, TestApplication, TestLogin } from './cluster-security.ts'
 import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
+import { type Imitation, OBSERVER_CLIENT_ID } from './imitation/gateway.ts'
+import { IamListener } from './imitation/iam-listener.ts'
+import { type ImitatedService, SERVICES } from './imitation/services.ts'
 import type { ReservedPorts } from './ports.ts'
 import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
@@ -55,7 +58,7 @@ export class InProcessCluster implements TestCluster {
   private pages: ClusterConsole | null = null
 
   constructor(configs: readonly NodeConfig[], reserved: ReservedPorts, options: InProcessOptions) {
-    const { security } = options
+    const { security, imitate } = options
     const { connection, clientProperties } = security.defaultLogin
     this.security = security
     this.authority = security.isSecured ? caCertificate() : null
@@ -65,14 +68,15 @@ export class InProcessCluster implements TestCluster {
     const scheme = security.isSecured ? 'https' : 'http'
     this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
     this.reserved = reserved
-    const shared = { network: this.network, clock: this.clock, objects: new Map() }
+    const newImitation = imitate === undefined ? null : () => imitation(imitate, security)
+    const shared = { network: this.network, clock: this.clock, objects: new Map(), newImitation }
     this.nodes = configs.map(
       (config) => new ClusterNode(config, options.log?.(config.nodeId) ?? new MemoryLogger(), shared),
     )
     this.client = createClient({ ...connection, clientId: 'test-cluster' })
     this.observer = createClient({
       ...security.superUser.connection,
-      clientId: 'test-cluster-observer',
+      clientId: OBSERVER_CLIENT_ID,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
     })
     this.states = new ClusterStates(this.observer, options.timeoutMs ?? DEFAULTS.timeoutMs, {
@@ -252,7 +256,7 @@ export class InProcessCluster implements TestCluster {
 
   /** Changes users or ACLs, and waits until every node that serves clients has applied the change. */
   private async asSuperUser<T>(change: (admin: Admin) => Promise<T>): Promise<T> {
-    await using client = createClient({ ...this.security.superUser.connection, clientId: 'test-cluster' })
+    await using client = createClient({ ...this.security.superUser.connection, clientId: OBSERVER_CLIENT_ID })
     const result = await change(client.admin)
     const index = this.image()?.index ?? 0
     await this.states.applied(() =>
@@ -301,4 +305,9 @@ export class InProcessCluster implements TestCluster {
     )
     return images.sort((a, b) => b.index - a.index)[0] ?? null
   }
+}
+
+function imitation(service: ImitatedService, security: ClusterSecurity): Imitation {
+  const iam = service === 'msk-iam' ? new IamListener(security) : null
+  return { profile: SERVICES[service], newInterceptor: iam === null ? null : () => iam.newInterceptor() }
 }

@@ -11,6 +11,12 @@ export const TIERED_STORAGE: Readonly<Record<string, string>> = {
   'log.retention.check.interval.ms': '100',
 }
 
+/** The settings of a node in a rack, with which it refers consumers to the replicas in their racks. */
+export function rackSettings(rack: string | undefined): Readonly<Record<string, string>> {
+  if (rack === undefined) return {}
+  return { 'broker.rack': rack, 'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }
+}
+
 /**
  * The name of a node on the network between nodes. With secured listeners it is an address of this machine, where connections between nodes need
  * no TLS.

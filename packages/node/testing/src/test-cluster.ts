@@ -5,8 +5,9 @@ import type { Node } from '@millrace/server'
 import { check, OPTIONS } from './arguments.ts'
 import { ClusterSecurity, type SecurityOptions, type TestApplication, type TestLogin } from './cluster-security.ts'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
+import { type ImitatedService, SERVICES } from './imitation/services.ts'
 import { InProcessCluster } from './in-process-cluster.ts'
-import { configOf, TIERED_STORAGE } from './node-settings.ts'
+import { configOf, rackSettings, TIERED_STORAGE } from './node-settings.ts'
 import { reservePorts } from './ports.ts'
 import type { Duration } from './test-clock.ts'
 import type { TestRecord, TestTopic } from './test-topics.ts'
@@ -18,6 +19,10 @@ export interface TestClusterOptions extends SecurityOptions {
   readonly topics?: Readonly<Record<string, TestTopic>>
   /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
   readonly properties?: Readonly<Record<string, string>>
+  /** Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so connect with `cluster.connection`. */
+  readonly imitate?: ImitatedService
+  /** The racks of the nodes, in turn. A consumer with the option `rack` then reads from the replica in its rack. */
+  readonly racks?: readonly string[]
   /** Whether every node has an HTTP endpoint, with /metrics and /groups. */
   readonly http?: boolean
   /** Whether the cluster has a schema registry, with the Confluent REST API. */
@@ -163,6 +168,8 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
       const own = {
         ...http,
         ...(options.tieredStorage === true && TIERED_STORAGE),
+        ...(options.imitate !== undefined && SERVICES[options.imitate].properties),
+        ...rackSettings(options.racks?.[at % options.racks.length]),
         ...properties,
         ...security.nodeProperties,
       }

@@ -1,0 +1,222 @@
+// A gateway stands between a node and one client connection. It enforces the API versions and the request size of a service, and lets an
+// interceptor replace requests and responses. Every response comes from the node, so that their order is kept.
+import { setImmediate } from 'node:timers'
+import { type ByteHandler, type ByteStream, type ByteStreams, ErrorCode, type Logger } from '@millrace/base'
+import {
+  type Api,
+  apiByKey,
+  ApiVersionsApi,
+  type ApiVersionsResponse,
+  decodeRequest,
+  decodeResponse,
+  encodeRequest,
+  encodeResponse,
+  type RequestHeader,
+  responseCorrelationId,
+} from '@millrace/protocol'
+import type { ServiceProfile } from './services.ts'
+
+/** The client of the test cluster's own methods. It sees the nodes as they are, so that these methods work with every service. */
+export const OBSERVER_CLIENT_ID = 'test-cluster-observer'
+
+/** What an interceptor changes. */
+export interface Interception {
+  /** The node gets this request instead. */
+  readonly request?: object
+  /** These fields replace those of the node's response. */
+  readonly response?: object
+}
+
+/** Sees the requests of one connection. */
+export type Interceptor = (api: Api, request: unknown) => Interception
+
+/** How one node imitates a service. */
+export interface Imitation {
+  readonly profile: ServiceProfile
+  /** Called for each connection. */
+  readonly newInterceptor: (() => Interceptor) | null
+}
+
+/** Puts a gateway into every connection that a node accepts. */
+export function withImitation(inner: ByteStreams, imitation: Imitation, log: Logger): ByteStreams {
+  return {
+    connect: (to, handler) => inner.connect(to, handler),
+    listen: (at, accept, done) => inner.listen(at, (client) => new Gateway(client, accept, { imitation, log }), done),
+  }
+}
+
+const LENGTH_BYTES = 4
+
+class Gateway implements ByteStream, ByteHandler {
+  readonly remote: string
+  private readonly client: ByteStream
+  private readonly node: ByteHandler
+  private readonly profile: ServiceProfile
+  private readonly intercept: Interceptor | undefined
+  private readonly log: Logger
+  private readonly requests = new Frames()
+  private readonly responses = new Frames()
+  /** By correlation ID. */
+  private readonly rewrites = new Map<number, (body: Uint8Array) => readonly Uint8Array[]>()
+  private isClosed = false
+
+  constructor(
+    client: ByteStream,
+    accept: (stream: ByteStream) => ByteHandler,
+    { imitation, log }: { readonly imitation: Imitation; readonly log: Logger },
+  ) {
+    this.remote = client.remote
+    this.client = client
+    this.profile = imitation.profile
+    this.intercept = imitation.newInterceptor?.()
+    this.log = log
+    this.node = accept(this)
+  }
+
+  get certificateSubject(): string | undefined {
+    return this.client.certificateSubject
+  }
+
+  data(chunk: Uint8Array): void {
+    for (const frame of this.requests.push(chunk)) {
+      const admitted = this.isClosed ? null : this.admit(frame)
+      if (admitted !== null) this.node.data(admitted)
+    }
+    if (this.requests.nextBytes > this.profile.maxRequestBytes) this.refuse(this.tooLarge)
+  }
+
+  write(parts: readonly Uint8Array[], written?: () => void): boolean {
+    const frames = parts.flatMap((part) => this.responses.push(part)).flatMap((frame) => this.rewrite(frame))
+    if (frames.length > 0) return this.client.write(frames, written)
+    if (written !== undefined) setImmediate(written)
+    return true
+  }
+
+  pause(): void {
+    this.client.pause()
+  }
+
+  resume(): void {
+    this.client.resume()
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.client.close()
+  }
+
+  opened(): void {
+    this.node.opened()
+  }
+
+  drained(): void {
+    this.node.drained()
+  }
+
+  closed(why: string): void {
+    this.node.closed(why)
+  }
+
+  private get tooLarge(): string {
+    return `the request is larger than ${this.profile.maxRequestBytes} bytes`
+  }
+
+  /** The frame for the node; null if the connection was closed instead. */
+  private admit(frame: Buffer): Uint8Array | null {
+    if (frame.length - LENGTH_BYTES > this.profile.maxRequestBytes) return this.refuse(this.tooLarge)
+    const decoded = decodeOrNull(frame.subarray(LENGTH_BYTES))
+    if (decoded === null || decoded.header.clientId === OBSERVER_CLIENT_ID) return frame
+    const { header, value } = decoded
+    const { api, apiVersion, correlationId, clientId } = header
+    if (api.key === ApiVersionsApi.key) {
+      this.rewrites.set(correlationId, (body) => limitVersions(this.profile, header, body))
+      return frame
+    }
+    if (apiVersion > (this.profile.versions[api.name] ?? -1))
+      return this.refuse(`it does not support version ${apiVersion} of ${api.name}`)
+    const { request, response } = (value === null ? undefined : this.intercept?.(api, value)) ?? {}
+    if (response !== undefined)
+      this.rewrites.set(correlationId, (body) => {
+        const original = decodeResponse(api, apiVersion, body).value as object
+        return encodeResponse(api, apiVersion, correlationId, { ...original, ...response })
+      })
+    return request === undefined
+      ? frame
+      : Buffer.concat(encodeRequest(api, apiVersion, correlationId, clientId, request))
+  }
+
+  private rewrite(frame: Buffer): readonly Uint8Array[] {
+    if (this.rewrites.size === 0) return [frame]
+    const body = frame.subarray(LENGTH_BYTES)
+    const id = responseCorrelationId(body)
+    const rewrite = this.rewrites.get(id)
+    this.rewrites.delete(id)
+    return rewrite?.(body) ?? [frame]
+  }
+
+  private refuse(reason: string): null {
+    if (!this.isClosed) this.log.warn('the imitated service closed a connection', { client: this.remote, reason })
+    this.close()
+    return null
+  }
+}
+
+/** Null for bytes that are no request, which are left to the node. */
+function decodeOrNull(body: Uint8Array): ReturnType<typeof decodeRequest> | null {
+  try {
+    return decodeRequest(body)
+  } catch {
+    return null
+  }
+}
+
+/** The service's ApiVersions response. It answers a version that it does not know in version 0, with an error (KIP-511). */
+function limitVersions(
+  { versions, hasFeatures }: ServiceProfile,
+  { apiVersion, correlationId }: RequestHeader,
+  body: Uint8Array,
+): readonly Uint8Array[] {
+  const { value } = decodeResponse(ApiVersionsApi, Math.min(apiVersion, ApiVersionsApi.versions[1]), body)
+  const apiKeys = value.apiKeys
+    .map((one) => ({ ...one, maxVersion: Math.min(one.maxVersion, versions[apiByKey(one.apiKey)?.name ?? ''] ?? -1) }))
+    .filter(({ minVersion, maxVersion }) => minVersion <= maxVersion)
+  const limited: ApiVersionsResponse = {
+    ...value,
+    apiKeys,
+    ...(!hasFeatures && { supportedFeatures: [], finalizedFeatures: [], finalizedFeaturesEpoch: -1 }),
+  }
+  if (apiVersion <= (versions[ApiVersionsApi.name] ?? 0))
+    return encodeResponse(ApiVersionsApi, apiVersion, correlationId, limited)
+  return encodeResponse(ApiVersionsApi, 0, correlationId, {
+    ...limited,
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    apiKeys: apiKeys.filter(({ apiKey }) => apiKey === ApiVersionsApi.key),
+  })
+}
+
+/** Splits a byte stream into frames. */
+class Frames {
+  /** The announced length of the incomplete frame; 0 until it is known. */
+  nextBytes = 0
+  private chunks: Uint8Array[] = []
+  private bytes = 0
+
+  /** Copies the chunk, and returns the frames that it completes, each with its length prefix. */
+  push(chunk: Uint8Array): Buffer[] {
+    this.chunks.push(Buffer.from(chunk))
+    this.bytes += chunk.length
+    if (this.bytes < LENGTH_BYTES + this.nextBytes) return []
+    const frames: Buffer[] = []
+    let rest = Buffer.concat(this.chunks)
+    for (;;) {
+      this.nextBytes = rest.length < LENGTH_BYTES ? 0 : rest.readUInt32BE()
+      const end = LENGTH_BYTES + this.nextBytes
+      if (rest.length < end) break
+      frames.push(rest.subarray(0, end))
+      rest = rest.subarray(end)
+    }
+    this.chunks = [rest]
+    this.bytes = rest.length
+    return frames
+  }
+}
