@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { Cluster, eventually, type TestBroker } from './cluster.ts'
 import { copiedDisk } from './copied-disk.ts'
 import { logOf } from './contents.ts'
+import { VirtualCluster } from './virtual-cluster.ts'
 
 /** Broker 1 has an older copy of its log directory, without the last two of three records, and was the last one to stop. */
 async function restored(seed: string, minInsyncReplicas: string, stamp: 'stamped' | 'bare' = 'bare'): Promise<Cluster> {
@@ -79,4 +80,30 @@ describe('a broker whose log directory was restored from an older copy', () => {
     const [stray] = await namesIn(cluster.broker(1).disk, '/data/stray')
     expect(stray).toMatch(/^t-0\..*-stray$/)
   })
+})
+
+describe('the only replica of a partition, restored from a backup that lacks its log', () => {
+  it.each([0, 5, 10, 20, 40, 80, 3000])(
+    'waits for an unclean election, also after a crash %i ms into its start',
+    async (ms) => {
+      const cluster = new VirtualCluster(`sole replica ${ms}`, 1)
+      await cluster.topic('old', [[1]])
+      const backup = cluster.backup(1)
+      await cluster.topic('t', [[1]])
+      expect(await cluster.produce(1, 't')).toBe(ErrorCode.NONE)
+      await cluster.stop(1)
+      backup.restore()
+      cluster.start(1)
+      await cluster.pass(ms)
+      for (const end of ms === 0 ? (['kill'] as const) : (['kill', 'stop'] as const)) {
+        await cluster[end](1)
+        cluster.start(1)
+        await cluster.pass(5000)
+        expect(['old', 't'].map((topic) => cluster.controller.partition(topic).leader)).toEqual([1, -1])
+      }
+      cluster.controller.decide({ kind: 'electLeaders', election: 'unclean', partitions: null })
+      await cluster.pass(3000)
+      expect(await cluster.produce(1, 't')).toBe(ErrorCode.NONE)
+    },
+  )
 })

@@ -78,3 +78,9 @@ export function hasAcceptedLoss(image: PartitionImage, nodeId: number, since: nu
 export function assignedDirectory({ replicas, directories }: PartitionImage, nodeId: number): Uuid | null {
   return directories[replicas.indexOf(nodeId)] ?? null
 }
+
+/** Whether this broker's replica was restored from a backup. A new stamp clears the directory's mark, but the partition remembers it. */
+export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
+  const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true
+  return isOutdated || (image.doubtEpoch > 0 && image.rebuilding.includes(nodeId))
+}

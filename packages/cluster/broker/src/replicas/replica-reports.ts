@@ -7,6 +7,7 @@ import type { Quarantine, ReplicaSlot } from './replica-slots.ts'
 
 // These reasons are sent to the controller and appear in its log.
 export const LOG_MISSING = 'its log directory does not contain it'
+export const NOT_IN_BACKUP = 'its log directory was restored from a backup that does not contain it'
 export const REPAIRED = 'its log was repaired, and other replicas may have the records that it lacks'
 const DIRECTORY_FAILED = 'its log directory failed'
 const EMPTY = 'its log is empty, and the partition has no leader'

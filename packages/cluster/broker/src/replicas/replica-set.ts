@@ -7,10 +7,10 @@ import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
 import type { MoveList } from '../disk-moves/move-list.ts'
 import type { BrokerConfig } from '../types.ts'
 import { affectedReplicas } from './affected-replicas.ts'
-import { assignedDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
+import { assignedDirectory, hasAcceptedLoss, isReliedOn, isStaleCopy } from './partition-state.ts'
 import type { BrokerReplica, ReplicaOwner, ReplicaServices } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
-import { LOG_MISSING, REPAIRED, ReplicaReports } from './replica-reports.ts'
+import { LOG_MISSING, NOT_IN_BACKUP, REPAIRED, ReplicaReports } from './replica-reports.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 import { TierAlignment } from './tier-alignment.ts'
 
@@ -203,9 +203,11 @@ export class ReplicaSet implements ReplicaOwner {
     const hiddenIn = this.started ? null : this.directories.unreadableIn(image)
     // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
-    else if (this.lacksLog(image))
-      this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
+    else if (this.lacksLog(image) && isStaleCopy(image, this.nodeId, this.services.membership.image))
+      this.enterQuarantine(slot, { reason: NOT_IN_BACKUP, blank: false })
+    else if (this.lacksLog(image) && image.replicas.length > 1)
+      this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
     // An empty log would displace the directory that can't be read, and be treated as blank. So it waits for a leader to copy from.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
@@ -225,10 +227,10 @@ export class ReplicaSet implements ReplicaOwner {
   /**
    * When the broker starts, a replica in ISR or ELR should have a log. It lacks one if the broker stopped before it could create it, or if
    * the directory was deleted, and the broker can't tell which. The replica must not lead with an empty log while others may have records, so
-   * the controller decides.
+   * the controller decides. A backup proves nothing about later records, so even the only replica then waits for an unclean election.
    */
   private lacksLog(image: PartitionImage): boolean {
-    return !this.started && isReliedOn(image, this.nodeId) && image.replicas.length > 1
+    return !this.started && isReliedOn(image, this.nodeId)
   }
 
   private create(slot: ReplicaSlot): void {
@@ -353,7 +355,11 @@ export class ReplicaSet implements ReplicaOwner {
     slot.phase = 'quarantined'
     slot.quarantine = { ...quarantine, leaderEpoch }
     this.services.counters.quarantines++
-    const event = `replica quarantined: ${reason}; it is replaced once another replica leads`
+    const until =
+      slot.found === null && slot.image.replicas.length === 1
+        ? 'after an unclean election'
+        : 'once another replica leads'
+    const event = `replica quarantined: ${reason}; it is replaced ${until}`
     const fields = { topic, partition, epoch: leaderEpoch, blank }
     this.services.partitionLogger.error(fields, event, 'replica quarantined')
     this.reports.quarantine(slot.image, quarantine)
