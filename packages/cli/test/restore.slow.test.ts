@@ -468,9 +468,11 @@ describe('millrace restore', { timeout: 120_000 }, () => {
       await stop()
     }
     const outdated = await startLocal('dev', '--data', backup.directory)
-    const heartbeats = site.files('owners/*').join()
-    await until(() => site.files('owners/*').join() !== heartbeats)
+    const before = site.files('**')
+    const { admin } = outdated.client
+    await until(async () => (await admin.brokerConfigs(1)).some(({ value }) => value === 'outdated'))
     await outdated.stop()
+    expect(site.files('**')).toEqual(before)
     const next = await site.cluster()
     expect((await site.report(next)).topics.map(({ name }) => name)).toContain('b')
     expect(await valuesOf(next, 'a')).toEqual(['a', 'b'])

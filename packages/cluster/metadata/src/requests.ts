@@ -340,6 +340,7 @@ export interface Requests {
       readonly commits: readonly TierCommit[]
       readonly purged: readonly Uuid[]
       readonly claim?: Uuid | null
+      readonly generation?: number
     }
     response: readonly ErrorCode[]
   }

@@ -4,6 +4,7 @@ import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts
 import { logStartRecord } from './log-starts.ts'
 import type { MachineContext } from './machine.ts'
 import type { Decision, RequestOf, ResponseOf } from './requests.ts'
+import { generationRecords } from './tier-generation.ts'
 import { NO_TIER_HEAD, type TierCommit, type TierHead } from './tier-head.ts'
 import { claimRecords, tierLocationOf } from './tier-location.ts'
 import { isTiered } from './tiered-topics.ts'
@@ -12,18 +13,19 @@ const MAX_NAME_LENGTH = 1024
 const MAX_SEGMENTS = 0x7fff_ffff
 
 /**
- * Accepts the first claim, decides each commit separately and in order, and forgets the deleted topics that were purged. A partition without
+ * Accepts the first claim and the next generation, decides each commit separately and in order, and forgets the deleted topics that were purged. A partition without
  * tiered storage commits only its log start.
  */
 export function commitTiers(
   { state, divider }: MachineContext,
-  { brokerId, brokerEpoch, commits, purged, claim = null }: RequestOf<'commitTiers'>,
+  { brokerId, brokerEpoch, commits, purged, claim = null, generation = 0 }: RequestOf<'commitTiers'>,
 ): Decision<ResponseOf<'commitTiers'>> {
   const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (stale !== ErrorCode.NONE) return { records: [], response: [...commits, ...purged].map(() => stale) }
   // What a broker has done in another bucket does not count.
   const isElsewhere = tierLocationOf(state, brokerId) !== state.tierLocation
   const records = claim === null || isElsewhere || state.tierClaim !== null ? [] : claimRecords(state, claim)
+  if (!isElsewhere) records.push(...generationRecords(state, generation))
   const changed = new Map<string, TierHead>()
   const response = commits.map((commit): ErrorCode => {
     const { topicId, partition, next } = commit

@@ -250,6 +250,8 @@ export const BrokerFrame = frame('BrokerFrame', {
       purged: repeated(4, string),
       /** The ID of a claim in the store of this broker. The first one counts. */
       claim: optional(5, string),
+      /** The next generation of the bucket. Any other value has no effect. */
+      generation: field(6, uint64),
     }),
   ],
 })

@@ -10,6 +10,7 @@ export {
 } from './format/segment-object.ts'
 export { ManifestCache } from './read/manifest-cache.ts'
 export { type DutyOwner, DutyRunner, type Perform, type RunningDuty } from './upload/duty-runner.ts'
+export { Inventory } from './upload/inventory.ts'
 export { deletableEnd, type LedPartition, segmentAfter } from './upload/led-partition.ts'
 export { createPartitionTier, type PartitionTier } from './upload/partition-tier.ts'
 export type { Duty, OffsetRange, TierRequest } from './upload/task.ts'

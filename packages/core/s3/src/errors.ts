@@ -60,6 +60,8 @@ export function isUnauthenticated(error: unknown): boolean {
 export function ioCodeOf(error: unknown): IoErrorCode {
   const { name, $metadata } = error as S3Error
   const status = $metadata?.httpStatusCode
+  // A full store is neither throttling nor a missing permission, although its status may say so.
+  if (status === 507 || name === 'QuotaExceeded') return 'EOTHER'
   if (status === 401 || status === 403 || name === 'CredentialsProviderError' || isUnauthenticated(error))
     return 'EACCES'
   if (status === 416) return 'EIO'

@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { type ImageChanges, isBalancerResource, type PartitionImage } from '@millrace/metadata'
+import { type ImageChanges, isBalancerResource, isGenerationResource, type PartitionImage } from '@millrace/metadata'
 
 /** What several metadata entries changed in the image. Listeners see only its latest state. */
 export class CollectedChanges {
@@ -22,7 +22,8 @@ export class CollectedChanges {
     for (const broker of changes.brokers) this.brokers.add(broker)
     for (const { kind, name } of changes.configs)
       if (kind === 'topic') this.topicConfigs.add(name)
-      else if (kind === 'broker' && !isBalancerResource({ kind, name })) this.configs = true
+      else if (kind === 'broker' && !isBalancerResource({ kind, name }) && !isGenerationResource({ kind, name }))
+        this.configs = true
   }
 
   /** The changed partitions that still exist, as they are now. */

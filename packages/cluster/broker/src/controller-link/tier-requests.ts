@@ -16,21 +16,22 @@ export interface TierRequestsParts {
 }
 
 interface Request {
-  /** A commit, or the id of a purged topic. */
-  readonly item: TierCommit | Uuid
+  /** A commit, the id of a purged topic, or a generation. */
+  readonly item: TierCommit | Uuid | number
   readonly done: Done
   readonly timer: Timer
 }
 
 interface Batch {
   readonly requestId: number
-  /** In the order of the reply's errors. */
+  /** In the order of the reply's errors. Generations come last, and have none. */
   readonly requests: readonly Request[]
   reply: Reply | null
 }
 
 const TIMEOUT_US = 15_000_000
 const BATCH_REQUESTS = 500
+const ITEM_ORDER = ['object', 'string', 'number']
 
 /**
  * Asks the controller to change log starts and the metadata of tiered storage, with one batch in flight. Requests are idempotent, so they are sent again
@@ -60,10 +61,23 @@ export class TierRequests {
     this.add(topicId, done)
   }
 
+  /** Proposes a `tierGeneration`. NONE means that the image has all that the controller had decided then, with or without this proposal. */
+  proposeGeneration(generation: number, done: Done): void {
+    this.add(generation, done)
+  }
+
   /** Proposes a `tierClaim`. It is sent at most once, and only the image shows the result. */
   proposeClaim(claim: Uuid): void {
     const brokerEpoch = this.parts.brokerEpoch()
-    this.parts.sendFrame({ kind: 'commitTiers', requestId: this.nextId++, brokerEpoch, commits: [], purged: [], claim })
+    this.parts.sendFrame({
+      kind: 'commitTiers',
+      requestId: this.nextId++,
+      brokerEpoch,
+      commits: [],
+      purged: [],
+      claim,
+      generation: 0,
+    })
   }
 
   /** A session became active. The reply to a batch of the previous one will not come. */
@@ -83,8 +97,10 @@ export class TierRequests {
     const { requests = [], reply = null } = this.batch ?? {}
     if (reply === null || reply.index > this.parts.followed.index) return
     this.batch = null
-    for (const [at, request] of requests.entries())
-      this.finish(request, (reply.errors[at] ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode)
+    for (const [at, request] of requests.entries()) {
+      const error = typeof request.item === 'number' ? ErrorCode.NONE : reply.errors[at]
+      this.finish(request, (error ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode)
+    }
     this.flush()
   }
 
@@ -111,13 +127,14 @@ export class TierRequests {
     }
     const requests: Request[] = []
     for (const request of this.pending) if (requests.push(request) === BATCH_REQUESTS) break
-    requests.sort((a, b) => Number(typeof a.item === 'string') - Number(typeof b.item === 'string'))
+    requests.sort((a, b) => ITEM_ORDER.indexOf(typeof a.item) - ITEM_ORDER.indexOf(typeof b.item))
     const items = requests.map(({ item }) => item)
-    const commits = items.filter((item) => typeof item !== 'string')
+    const commits = items.filter((item) => typeof item === 'object')
     const purged = items.filter((item) => typeof item === 'string')
+    const generation = Math.max(0, ...items.filter((item) => typeof item === 'number'))
     const requestId = this.nextId++
     const brokerEpoch = this.parts.brokerEpoch()
-    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged, claim: null }))
+    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged, claim: null, generation }))
       this.batch = { requestId, requests, reply: null }
   }
 

@@ -36,7 +36,7 @@ export class BrokerTiering {
     this.unguardedStore = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs, setting), this.requests)
     const leaseMs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.owner.lease.ms'))
     const owned = { world: parts.world, image: parts.membership.image, store: this.unguardedStore, leaseMs }
-    this.ownership = new BucketOwnership(owned, (claim) => parts.membership.tiers.proposeClaim(claim))
+    this.ownership = new BucketOwnership(owned, parts.membership.tiers)
     this.store = ownedStore(owned, this.ownership)
     this.manifests = new ManifestCache(this.store)
     this.reads = new RemoteReads(parts, this.store, this.manifests)

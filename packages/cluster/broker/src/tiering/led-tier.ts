@@ -6,6 +6,7 @@ import {
   deletableEnd,
   type DutyOwner,
   type DutyRunner,
+  type Inventory,
   type LedPartition,
   type PartitionTier,
   type RemoteSegment,
@@ -29,6 +30,7 @@ export interface UploadServices {
   readonly world: World
   readonly io: TierIo
   readonly runner: DutyRunner
+  readonly inventory: Inventory
   readonly clock: TrustedClock
   readonly counters: UploadCounters
   failed(fields: LogFields, failure: string): void
@@ -53,7 +55,7 @@ export class LedTier {
   private readonly sinceUs: number
 
   constructor(replica: BrokerReplica, mode: LedPartition['mode'], services: UploadServices) {
-    const { world, io, runner, counters } = services
+    const { world, io, runner, inventory, counters } = services
     const fields = { topic: replica.topic, partition: replica.partition }
     this.replica = replica
     this.services = services
@@ -61,6 +63,7 @@ export class LedTier {
     this.led = ledPartition(replica, mode, services)
     this.tier = createPartitionTier(this.led, {
       sweepIntervalUs: io.setting('remote.log.sweep.interval.ms') * 1000,
+      inventory,
       counters,
       events: {
         published: (segments) => this.published(segments),

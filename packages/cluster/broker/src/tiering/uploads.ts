@@ -1,5 +1,5 @@
 import { ErrorCode, LIMITS, type LogFields, RateLimitedLog, type Timer, type Uuid } from '@millrace/base'
-import { DutyRunner } from '@millrace/tiering'
+import { DutyRunner, Inventory, type RunningDuty } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -22,6 +22,7 @@ export class Uploads {
   private readonly parts: UploadsParts
   private readonly services: UploadServices
   private readonly deletedTopics: DeletedTopics
+  private readonly inventory: RunningDuty
   private readonly warnings: RateLimitedLog
   private readonly intervalUs: number
   /** A follower has no state machine. */
@@ -43,17 +44,22 @@ export class Uploads {
       world,
       io,
       runner: new DutyRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
+      inventory: new Inventory(world.clock, () => [...this.tiers.values()].filter((tier) => tier !== null).length),
       clock,
       counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
       failed: (fields, failure) => this.failed(fields, failure),
     }
     this.deletedTopics = new DeletedTopics(this.services, membership.image, config.nodeId)
+    this.inventory = this.services.runner.add(this.services.inventory, {
+      perform: (request, done) => io.perform(request, done),
+      ended: (failure) => (failure === null ? this.checkAll() : this.failed({}, failure)),
+    })
   }
 
   start(): void {
     this.intervalTimer = this.parts.world.timers.after(this.intervalUs, () => {
       this.start()
-      for (const replica of this.tiers.keys()) this.checkSoon(replica)
+      this.checkAll()
       this.deletedTopics.check()
       this.countRound()
       this.logProgress()
@@ -65,6 +71,7 @@ export class Uploads {
     this.intervalTimer = null
     this.checkTimer?.cancel()
     this.deletedTopics.end()
+    this.inventory.cancel()
     for (const tier of this.tiers.values()) tier?.end()
     this.tiers.clear()
   }
@@ -108,6 +115,10 @@ export class Uploads {
     return { ...this.services.counters, ...topics.reduce(together, NO_BACKLOG), sweepRounds: this.round.number, topics }
   }
 
+  private checkAll(): void {
+    for (const replica of this.tiers.keys()) this.checkSoon(replica)
+  }
+
   private checkSoon(replica: BrokerReplica): void {
     this.unchecked.add(replica)
     this.checkTimer ??= this.parts.world.timers.after(0, () => this.checkSome())
@@ -124,6 +135,7 @@ export class Uploads {
         replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
       this.tiers.get(replica)?.check()
     }
+    this.inventory.check()
   }
 
   private countRound(): void {

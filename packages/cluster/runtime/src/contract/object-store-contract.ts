@@ -65,7 +65,7 @@ const CASES: Readonly<Record<string, (env: ObjectStoreEnv) => Promise<void>>> = 
     await put(env, 'a', 'x')
     assert.deepEqual([await get(env, 'a'), calls], ['x', 0])
   },
-  'listings follow random writes and removals, in the order of the keys': async (env) => {
+  'listings follow random writes and removals': async (env) => {
     const random = new SeededRandom(process.env['MILLRACE_SEED'] ?? 'objects')
     const pick = (from: readonly string[]): string => from[random.below(from.length)] as string
     const folders = ['', 'a/', 'a-b/', 'a/0/', 'a/1/', '.a~_/0/']

@@ -121,7 +121,8 @@ export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
 function storeError(path: string, cause: unknown): IoError {
   const error = ioError(path, cause)
   if (error === cause || error.code === 'ENOENT' || error.code === 'EACCES') return error
-  return new IoError(error.code === 'EIO' || isShortage(error) ? 'EAGAIN' : 'EOTHER', path, error.message, cause)
+  const isTransient = error.code === 'EIO' || (isShortage(error) && error.code !== 'ENOSPC')
+  return new IoError(isTransient ? 'EAGAIN' : 'EOTHER', path, error.message, cause)
 }
 
 function validKey(key: string): string {

@@ -72,6 +72,7 @@ const ADVICE: readonly (readonly [reason: RegExp, advice: string])[] = [
   [/Region is missing|status 301|AuthorizationHeaderMalformed/, "give the bucket's region with ?region= or AWS_REGION"],
   [/NoSuchBucket/, 'create the bucket, or correct the URL'],
   [/status 413/, 'allow request bodies of at least 8 MiB'],
+  [/QuotaExceeded|status 507/, 'add capacity, lower the retention of tiered topics, or delete records'],
   [/AccessDenied/, 'compare the permissions with the IAM policy in the tiered storage reference'],
   [/Could not load credentials/, 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the machine a role'],
 ]

@@ -1,9 +1,9 @@
-import type { ObjectEntry, Steps, Uuid } from '@millrace/base'
+import { type ObjectEntry, sortedByKey, type Steps, type Uuid } from '@millrace/base'
 import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
 import type { Owner } from '../ownership/owners.ts'
 import { type Frame, FrameFormat, jsonArrays, parseJson } from './frames.ts'
 
-/** The folder with the cluster's snapshots. They are listed from the oldest to the newest. */
+/** The folder with the cluster's snapshots. Their keys sort from the oldest to the newest. */
 export const SNAPSHOTS_FOLDER = 'snapshots/'
 
 /** An offset in a partition, with the wall time at which it was read. */
@@ -76,7 +76,7 @@ export interface ListedSnapshot extends ObjectEntry {
 
 /** The snapshots in a listing of `SNAPSHOTS_FOLDER`, the newest one last. */
 export function snapshotsIn(objects: readonly ObjectEntry[]): readonly ListedSnapshot[] {
-  return objects.flatMap((object) => {
+  return sortedByKey(objects).flatMap((object) => {
     const [, counter, token, sequence] = KEY.exec(object.key) ?? []
     if (token === undefined) return []
     return [{ ...object, owner: { counter: Number(counter), token }, sequence: Number(sequence) }]

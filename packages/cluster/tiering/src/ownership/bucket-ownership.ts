@@ -1,61 +1,107 @@
 import {
+  ErrorCode,
+  IoError,
   listAll,
   type ObjectDone,
   type ObjectStore,
+  type Random,
   randomUuid,
   type Timer,
   type Uuid,
   type World,
 } from '@millrace/base'
-import { type ClusterImage, restoreAttempt } from '@millrace/metadata'
+import { type ClusterImage, restoreAttempt, tierGeneration } from '@millrace/metadata'
 import { TOPICS_FOLDER } from '../format/keys.ts'
 import { SNAPSHOTS_FOLDER, snapshotsIn } from '../format/snapshot.ts'
-import { claimKey, heartbeatKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
+import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
+import { claimKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
 
 /**
  * Only `owned` allows writes. `foreign`: the bucket has another cluster's data. `superseded`: another cluster was restored from it.
- * `missing`: the bucket lacks the claim that the metadata names.
+ * `missing`: the bucket lacks the claim that the metadata names. `outdated`: the metadata is older than the bucket.
  */
-export const OWNERSHIP_STATES = ['unconfirmed', 'owned', 'restoring', 'foreign', 'superseded', 'missing'] as const
+export const OWNERSHIP_STATES = [
+  'unconfirmed',
+  'owned',
+  'restoring',
+  'foreign',
+  'superseded',
+  'missing',
+  'outdated',
+] as const
 export type OwnershipState = (typeof OWNERSHIP_STATES)[number]
 
 export interface OwnershipParts {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
   /** Its calls have deadlines. */
   readonly store: ObjectStore
-  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'tierHead' | 'topics' | 'configs'>
+  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'topics' | 'configs'>
   readonly leaseMs: number
 }
 
-type Refusal = 'foreign' | 'superseded' | 'missing'
+/** Requests to the controller. They may have no effect. */
+export interface OwnershipProposals {
+  proposeClaim(claim: Uuid): void
+  /** NONE means that the image has all that the controller had decided when it got the request. */
+  proposeGeneration(generation: number, done: (error: ErrorCode) => void): void
+}
 
+type Refusal = 'foreign' | 'superseded' | 'missing' | 'outdated'
+
+/** What a listing shows that has the cluster as the owner. */
+interface Confirmation {
+  readonly owner: ListedOwner
+  readonly claim: Uuid
+  readonly askedUs: number
+}
+
+interface Lease {
+  readonly claim: Uuid
+  readonly endsUs: number
+}
+
+const DATA_FOLDERS = [TOPICS_FOLDER, SNAPSHOTS_FOLDER, 'points/']
 const EMPTY = new Uint8Array(0)
 /** How often a broker looks for its cluster's token or claim in the metadata. */
 const TOKEN_POLL_MS = 100
 const RETRY_MS = 1000
+const FLUSH_US = 1_000_000
 
 /**
  * Decides whether this broker may change the bucket. A listing that shows the cluster as the current owner grants a lease, counted from
  * before the request. The listing must follow a recent heartbeat, so a restore that has seen none for a lease and a half after its own
  * claim knows that all leases have expired.
+ *
+ * A cluster whose metadata is older than its bucket is fenced. After a change of the bucket the generation rises, first in the metadata
+ * and then in the heartbeat. Metadata with a lower generation than the heartbeat gets no lease and is not raised, so it stays behind.
  */
 export class BucketOwnership {
   /** This cluster's claim, when it was last confirmed. */
   owner: Owner | null = null
   private readonly parts: OwnershipParts
-  private readonly propose: (claim: Uuid) => void
-  private lease: { readonly claim: Uuid; readonly endsUs: number } | null = null
+  private readonly controller: OwnershipProposals
+  private readonly jitter: Random
+  private lease: Lease | null = null
+  /** Lets a full store be freed, although it refuses heartbeats. */
+  private removalLease: Lease | null = null
+  /** Whether the last listing had this cluster's heartbeat. */
+  private hasHeartbeat = false
+  /** The highest generation that the heartbeat has had. A write that arrives late can put a lower one there. */
+  private bucketGeneration = 0
+  private heartbeatCreatedMs: number | null = null
+  /** The generation in which this broker last changed the bucket. Its start counts as a change. */
+  private changedGeneration: number | null = null
   private refusal: Refusal | null = null
   /** The counter that a missing claim needs, so that new snapshots sort last. */
   private missingCounter = 1
-  private failure: string | null = null
+  private failure: IoError | null = null
   private timer: Timer | null = null
   private isStopped = false
 
-  /** `propose` asks the controller to record a claim. It may have no effect. */
-  constructor(parts: OwnershipParts, propose: (claim: Uuid) => void) {
+  constructor(parts: OwnershipParts, controller: OwnershipProposals) {
     this.parts = parts
-    this.propose = propose
+    this.controller = controller
+    this.jitter = parts.world.random.fork('ownership checks')
   }
 
   start(): void {
@@ -67,11 +113,38 @@ export class BucketOwnership {
     this.timer?.cancel()
   }
 
-  get state(): OwnershipState {
+  /** Records this broker's last changes in the generation, if that is possible within a second. Call it before a shutdown. */
+  flush(done: () => void): void {
     const { image, world } = this.parts
-    if (this.refusal !== 'superseded' && restoreAttempt(image) !== null) return 'restoring'
-    const hasLease = this.lease?.claim === image.tierClaim && world.clock.monotonicUs() < this.lease.endsUs
-    return this.refusal ?? (hasLease ? 'owned' : 'unconfirmed')
+    if (!this.mayWrite || (this.changedGeneration ?? 0) < this.bucketGeneration) return done()
+    const finish = withDeadline(world.timers, FLUSH_US, done)
+    this.raiseGeneration(() => {
+      if (this.mayWrite && tierGeneration(image) > this.bucketGeneration) this.putHeartbeat(finish)
+      else finish()
+    })
+  }
+
+  /** This broker has changed the bucket, so its next check raises the generation. */
+  bucketChanged(): void {
+    this.changedGeneration = tierGeneration(this.parts.image)
+  }
+
+  /** Null if this broker may write an object. */
+  writeError(key: string): IoError | null {
+    if (this.mayWrite) return null
+    const isFull = this.failure?.code === 'EOTHER' && this.holds(this.removalLease)
+    const code = this.state !== 'unconfirmed' ? 'EACCES' : isFull ? 'EOTHER' : 'EAGAIN'
+    return new IoError(code, key, this.problem ?? 'the ownership of the bucket is not confirmed yet')
+  }
+
+  /** Null if this broker may remove an object. */
+  removalError(key: string): IoError | null {
+    return this.state === 'unconfirmed' && this.holds(this.removalLease) ? null : this.writeError(key)
+  }
+
+  get state(): OwnershipState {
+    if (this.refusal !== 'superseded' && restoreAttempt(this.parts.image) !== null) return 'restoring'
+    return this.refusal ?? (this.holds(this.lease) ? 'owned' : 'unconfirmed')
   }
 
   get mayWrite(): boolean {
@@ -85,27 +158,48 @@ export class BucketOwnership {
     const claim = claimKey({ counter: this.missingCounter, token: image.tierOwner ?? '' }, image.tierClaim ?? '')
     return {
       owned: null,
-      unconfirmed: this.failure && `This broker cannot confirm that its cluster owns ${store.url}: ${this.failure}`,
+      unconfirmed:
+        this.failure && `This broker cannot confirm that its cluster owns ${store.url}: ${this.failure.message}`,
       restoring: `This cluster is being restored and serves no applications. If the restore was interrupted, run ${restore} again.`,
       foreign: `${store.url} has the data of another cluster, so this cluster writes nothing there. Run ${restore} to continue that cluster, or set remote.log.storage.url to this cluster's own prefix.`,
       superseded: `Another cluster has taken over ${store.url}, so this cluster no longer writes there. Move its clients to the restored cluster and stop it.`,
       missing: `${store.url} on this broker is not the store that the cluster has claimed, so this broker writes nothing there. Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared. Only if all brokers report this and the store is the right one, create the empty object ${claim} there.`,
+      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, and remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
     }[this.state]
   }
 
-  private check(): void {
-    const token = this.parts.image.tierOwner
-    if (token === null) this.checkAfter(TOKEN_POLL_MS)
-    else this.list(token, null)
+  private holds(lease: Lease | null): boolean {
+    const { image, world } = this.parts
+    return lease?.claim === image.tierClaim && world.clock.monotonicUs() < lease.endsUs
   }
 
-  /** `heartbeatUs` is when this check sent a heartbeat, whose response may have come long after a restore saw it. */
-  private list(token: Uuid, heartbeatUs: number | null): void {
-    const { store, world, leaseMs } = this.parts
+  private check(): void {
+    const { image, store } = this.parts
+    const token = image.tierOwner
+    if (token === null) return this.checkAfter(TOKEN_POLL_MS)
+    const proceed = (heartbeat: Heartbeat | null): void => this.list(token, (listed) => this.compare(listed, heartbeat))
+    if (!this.hasHeartbeat) return proceed(null)
+    const key = heartbeatKey(token)
+    const corrupt = `${key} is corrupt; remove it, unless the controllers were restored from a backup`
+    // Only a listing proves that the heartbeat is gone, so one follows a failure.
+    this.hasHeartbeat = false
+    store.get(
+      key,
+      null,
+      this.step((bytes) => {
+        const heartbeat = decodeHeartbeat(bytes)
+        if (heartbeat === null) this.fail(new IoError('EIO', '', corrupt))
+        else proceed(heartbeat)
+      }),
+    )
+  }
+
+  /** Ends the check unless the cluster is the current owner. */
+  private list(token: Uuid, next: (confirmation: Confirmation) => void): void {
+    const { store, world } = this.parts
     // Read first, because a listing may lack a claim that is recorded while it runs.
     const claim = this.parts.image.tierClaim
     const askedUs = world.clock.monotonicUs()
-    const isRecent = ({ wallMs }: { wallMs: number }): boolean => Math.abs(world.clock.wallMs() - wallMs) < leaseMs / 3
     listAll(
       store,
       { prefix: OWNERS_FOLDER },
@@ -118,14 +212,87 @@ export class BucketOwnership {
         if (claim === null)
           return owner.claims[0] === undefined ? this.writeClaim(owner) : this.awaitDecision(owner.claims[0])
         if (!owner.claims.includes(claim)) return this.reportMissing(token)
-        if (heartbeatUs === null && !owner.heartbeats.some(isRecent)) return this.heartbeat(owner)
-        this.owner = owner
-        this.refusal = this.failure = null
-        const endsUs = Math.min(askedUs, (heartbeatUs ?? askedUs) + (leaseMs * 1000) / 3) + leaseMs * 1000
-        this.lease = { claim, endsUs }
-        this.checkAfter(leaseMs / 3)
+        this.hasHeartbeat = objects.some(({ key }) => key === heartbeatKey(token))
+        next({ owner, claim, askedUs })
       }),
     )
+  }
+
+  /** `heartbeat` was read before the listing. */
+  private compare(listed: Confirmation, heartbeat: Heartbeat | null): void {
+    const { image, world, leaseMs } = this.parts
+    if (heartbeat === null && this.hasHeartbeat) return this.check()
+    if (heartbeat?.createdMs !== this.heartbeatCreatedMs) this.bucketGeneration = 0
+    this.heartbeatCreatedMs = heartbeat?.createdMs ?? null
+    this.bucketGeneration = Math.max(this.bucketGeneration, heartbeat?.generation ?? 0)
+    if (this.isBehind) return this.catchUp()
+    this.refusal = null
+    // A restore learns from the heartbeats how long to wait.
+    const announcedMs = (heartbeat ?? listed.owner.legacyHeartbeats.at(-1))?.leaseMs ?? 0
+    const removalUs = Math.min(leaseMs, announcedMs) * 1000 * REMOVAL_LEASE_SHARE
+    const isRecent = heartbeat !== null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < leaseMs / 3
+    this.raiseGeneration(() => {
+      if (isRecent && heartbeat.generation === tierGeneration(image)) return this.grant(listed)
+      const sentUs = world.clock.monotonicUs()
+      this.putHeartbeat((error) => {
+        if (this.isStopped) return
+        if (error !== null) {
+          this.removalLease = { claim: listed.claim, endsUs: listed.askedUs + removalUs }
+          return this.fail(error)
+        }
+        if (isRecent) return this.grant(listed)
+        // The response to the heartbeat may have come long after a restore saw it.
+        this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
+      })
+    })
+  }
+
+  private get isBehind(): boolean {
+    return tierGeneration(this.parts.image) < this.bucketGeneration
+  }
+
+  /** Only the controller can tell a broker that lags from a cluster that has lost metadata. Generation 0 is never accepted. */
+  private catchUp(): void {
+    const lagging = 'its metadata is behind that of the bucket, and no controller responds'
+    this.controller.proposeGeneration(0, (error) => {
+      if (this.isStopped) return
+      if (!this.isBehind) this.check()
+      else if (error === ErrorCode.NONE) this.refuse('outdated')
+      else this.fail(new IoError('EAGAIN', '', lagging))
+    })
+  }
+
+  /** Raises the generation if this broker has changed the bucket in the current one. Heartbeats go on without a controller. */
+  private raiseGeneration(next: () => void): void {
+    const { image, world, leaseMs } = this.parts
+    const generation = tierGeneration(image)
+    this.changedGeneration ??= generation
+    if (this.changedGeneration < generation) return next()
+    const proceed = (): void => (this.isStopped ? undefined : next())
+    const timeoutUs = Math.ceil((leaseMs * 1000 * REMOVAL_LEASE_SHARE) / 2)
+    this.controller.proposeGeneration(generation + 1, withDeadline(world.timers, timeoutUs, proceed))
+  }
+
+  private putHeartbeat(done: ObjectDone<void>): void {
+    const { store, image, world, leaseMs } = this.parts
+    const wallMs = world.clock.wallMs()
+    const heartbeat = {
+      wallMs,
+      leaseMs,
+      generation: tierGeneration(image),
+      createdMs: this.heartbeatCreatedMs ?? wallMs,
+    }
+    store.put(heartbeatKey(image.tierOwner as Uuid), encodeHeartbeat(heartbeat), done)
+  }
+
+  private grant({ owner, claim, askedUs }: Confirmation, latestStartUs = Infinity): void {
+    const { world, leaseMs } = this.parts
+    this.owner = owner
+    this.failure = null
+    this.lease = { claim, endsUs: Math.min(askedUs, latestStartUs) + leaseMs * 1000 }
+    // Brokers that check at the same moment would each write a heartbeat.
+    const share = 0.35 + 0.1 * (this.jitter.uint32() / 2 ** 32)
+    this.timer = world.timers.after(Math.ceil(leaseMs * share) * 1000, () => this.check())
   }
 
   private claimIfEmpty(token: Uuid): void {
@@ -134,8 +301,7 @@ export class BucketOwnership {
       store,
       { prefix: '', folders: true },
       this.step(({ folders }) => {
-        if (!folders.includes(TOPICS_FOLDER) && !folders.includes(SNAPSHOTS_FOLDER))
-          return this.writeClaim({ counter: 1, token })
+        if (!folders.some((folder) => DATA_FOLDERS.includes(folder))) return this.writeClaim({ counter: 1, token })
         // Another broker of this cluster may have claimed the bucket and written to it since the first listing.
         listAll(
           store,
@@ -160,7 +326,7 @@ export class BucketOwnership {
   private awaitDecision(claim: Uuid): void {
     const { image, world } = this.parts
     if (image.tierClaim !== null) return this.check()
-    this.propose(claim)
+    this.controller.proposeClaim(claim)
     this.timer = world.timers.after(TOKEN_POLL_MS * 1000, () => this.awaitDecision(claim))
   }
 
@@ -176,24 +342,10 @@ export class BucketOwnership {
     )
   }
 
-  private heartbeat(owner: ListedOwner): void {
-    const { store, world, leaseMs } = this.parts
-    const sentUs = world.clock.monotonicUs()
-    const key = heartbeatKey(owner, { wallMs: world.clock.wallMs(), leaseMs })
-    store.put(
-      key,
-      EMPTY,
-      this.step(() => {
-        // The next heartbeat removes what is left. The limit matters if the credentials allow no removals.
-        for (const older of owner.heartbeats.slice(0, 10)) store.remove(older.key, () => {})
-        this.list(owner.token, sentUs)
-      }),
-    )
-  }
-
   private refuse(refusal: Refusal): void {
     const isNew = this.refusal !== refusal
     this.refusal = refusal
+    this.lease = this.removalLease = null
     if (isNew) this.parts.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
     // A restore makes the bucket this cluster's own, with a new claim.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)
@@ -203,15 +355,32 @@ export class BucketOwnership {
   private step<T>(next: (value: T) => void): ObjectDone<T> {
     return (error, value) => {
       if (this.isStopped) return
-      if (error === null) return next(value)
-      if (this.failure === null) this.parts.world.log.warn({ error }, 'cannot confirm the ownership of the bucket')
-      this.failure = error.message
-      this.checkAfter(RETRY_MS)
+      if (error === null) next(value)
+      else this.fail(error)
     }
+  }
+
+  private fail(error: IoError): void {
+    if (this.failure === null) this.parts.world.log.warn({ error }, 'cannot confirm the ownership of the bucket')
+    this.failure = error
+    this.checkAfter(RETRY_MS)
   }
 
   private checkAfter(delayMs: number): void {
     const { world, leaseMs } = this.parts
     this.timer = world.timers.after(Math.ceil(Math.min(delayMs, leaseMs / 3)) * 1000, () => this.check())
   }
+}
+
+/** Runs `run` once: when the returned function is called, or after the timeout. */
+function withDeadline(timers: World['timers'], timeoutUs: number, run: () => void): () => void {
+  let hasRun = false
+  const finish = (): void => {
+    if (hasRun) return
+    hasRun = true
+    timer.cancel()
+    run()
+  }
+  const timer = timers.after(timeoutUs, finish)
+  return finish
 }

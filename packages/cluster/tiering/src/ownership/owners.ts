@@ -1,6 +1,6 @@
-import type { ObjectEntry, Uuid } from '@millrace/base'
+import { type ObjectEntry, sortedByKey, type Uuid } from '@millrace/base'
 
-/** The folder with the claims and heartbeats of clusters. Its objects are empty, so one listing tells everything. */
+/** The folder with the claims and heartbeats of clusters. */
 export const OWNERS_FOLDER = 'owners/'
 
 const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
@@ -11,18 +11,18 @@ export interface Owner {
   readonly token: Uuid
 }
 
-/** Shows that a broker of the owner was running. */
-export interface Heartbeat {
+/** The heartbeat of an earlier release: an empty object whose key has the time and the lease. */
+export interface LegacyHeartbeat {
   readonly key: string
   readonly wallMs: number
   /** For how long that broker writes without confirming its ownership again. */
   readonly leaseMs: number
 }
 
-/** An owner with the IDs of its claims and with its heartbeats, the latest one last. */
+/** An owner with the IDs of its claims. */
 export interface ListedOwner extends Owner {
   readonly claims: readonly Uuid[]
-  readonly heartbeats: readonly Heartbeat[]
+  readonly legacyHeartbeats: readonly LegacyHeartbeat[]
 }
 
 /** Sorts in the order of precedence. */
@@ -35,20 +35,16 @@ export function claimKey(owner: Owner, claim: Uuid): string {
   return `${OWNERS_FOLDER}${ownerName(owner)}.${claim}`
 }
 
-export function heartbeatKey(owner: Owner, { wallMs, leaseMs }: Omit<Heartbeat, 'key'>): string {
-  return `${OWNERS_FOLDER}${ownerName(owner)}.${String(Math.floor(wallMs)).padStart(14, '0')}.${leaseMs}`
-}
-
-/** The owners in a listing of `OWNERS_FOLDER`, the current one last. A heartbeat is enough to keep other clusters out. */
+/** The owners in a listing of `OWNERS_FOLDER`, the current one last. */
 export function ownersIn(objects: readonly ObjectEntry[]): readonly ListedOwner[] {
-  const owners = new Map<string, Owner & { claims: Uuid[]; heartbeats: Heartbeat[] }>()
-  for (const { key } of objects) {
+  const owners = new Map<string, Owner & { claims: Uuid[]; legacyHeartbeats: LegacyHeartbeat[] }>()
+  for (const { key } of sortedByKey(objects)) {
     const [, counter, token, wallMs, leaseMs, claim] = KEY.exec(key) ?? []
     if (token === undefined) continue
-    const owner = owners.get(counter + token) ?? { counter: Number(counter), token, claims: [], heartbeats: [] }
+    const owner = owners.get(counter + token) ?? { counter: Number(counter), token, claims: [], legacyHeartbeats: [] }
     owners.set(counter + token, owner)
     if (claim !== undefined) owner.claims.push(claim)
-    else owner.heartbeats.push({ key, wallMs: Number(wallMs), leaseMs: Number(leaseMs) })
+    else owner.legacyHeartbeats.push({ key, wallMs: Number(wallMs), leaseMs: Number(leaseMs) })
   }
   return [...owners.values()]
 }

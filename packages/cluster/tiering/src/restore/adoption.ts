@@ -89,11 +89,7 @@ async function candidatesIn(
 
 /** The manifest of the snapshot's head, and its possible successors. */
 function manifestsIn(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
-  const { manifest, version } = known.head ?? NO_TIER_HEAD
-  const all = objects.filter(({ kind }) => kind === 'manifest')
-  const expected = all.filter((one) => isNewer(one, known) || one.name === manifest)
-  // Controllers that have lost commits still elect leaders, so the successor can have an earlier epoch.
-  return expected.length > 0 || manifest === null ? expected : all.filter((one) => one.version > version)
+  return objects.filter((one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest))
 }
 
 /** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */

@@ -10,6 +10,7 @@ import {
   type ObjectStore,
   type Steps,
   type Timer,
+  type Uuid,
   type World,
 } from '@millrace/base'
 import {
@@ -19,6 +20,7 @@ import {
   SNAPSHOTS_FOLDER,
   snapshotsIn,
 } from '../format/snapshot.ts'
+import { decodeHeartbeat, heartbeatKey } from '../ownership/heartbeat.ts'
 import { type ListedOwner, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
 
 const RETRY_DELAYS_MS = [100, 400, 1600, 5000]
@@ -75,6 +77,18 @@ export class Bucket {
   /** The current owner is the last one. */
   async owners(): Promise<readonly ListedOwner[]> {
     return ownersIn((await this.list({ prefix: OWNERS_FOLDER })).objects)
+  }
+
+  /** The time of a cluster's last heartbeat; null if it has none. */
+  async lastSeenMs(token: Uuid | null): Promise<number | null> {
+    if (token === null) return null
+    const { objects } = await this.list({ prefix: OWNERS_FOLDER })
+    const key = heartbeatKey(token)
+    const heartbeat = objects.some((one) => one.key === key) ? decodeHeartbeat(await this.get(key)) : null
+    const legacy = ownersIn(objects)
+      .findLast((owner) => owner.token === token)
+      ?.legacyHeartbeats.at(-1)
+    return Math.max(heartbeat?.wallMs ?? 0, legacy?.wallMs ?? 0) || null
   }
 
   /** From the oldest to the newest. */

@@ -1,11 +1,20 @@
 import { type Clock, MillraceError, type Uuid } from '@millrace/base'
-import { claimKey, type Heartbeat, type Owner, ownerName } from '../ownership/owners.ts'
+import { decodeHeartbeat, heartbeatKey, isHeartbeatKey, REMOVAL_LEASE_SHARE } from '../ownership/heartbeat.ts'
+import { claimKey, type Owner, ownerName, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
 import type { Bucket } from './bucket.ts'
 
 /** A lease can begin a third of its length after the last heartbeat. */
 const SILENT_LEASES = 1.5
 /** After a claim, only brokers that were in the middle of a check can write one more heartbeat. */
 const MAX_LATE_HEARTBEATS = 10
+/** Assumed for a corrupt heartbeat. */
+const DEFAULT_LEASE_MS = 60_000
+
+interface SeenHeartbeat {
+  /** Differs for each heartbeat that is written. */
+  readonly id: string
+  readonly leaseMs: number
+}
 
 export interface TakeoverParts {
   readonly bucket: Bucket
@@ -44,6 +53,8 @@ export class Takeover {
     const last = (await bucket.owners()).at(-1)
     const counter = Math.max(last?.counter ?? 0, saved?.counter ?? 0) + 1
     await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
+    // A cluster whose heartbeats the store refuses is silent, but removes objects until it sees the claim.
+    await bucket.sleep(REMOVAL_LEASE_SHARE * longestLeaseMs(await this.otherHeartbeats()))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()
       if (!(await this.isSilent())) continue
@@ -78,12 +89,12 @@ export class Takeover {
 
   /** Waits until the leases of all other clusters have expired. False as soon as one of them writes a heartbeat. */
   private async isSilent(): Promise<boolean> {
-    const { bucket, clock, token, progress } = this.parts
+    const { bucket, clock, progress } = this.parts
     for (let isFirst = true; ; isFirst = false) {
       const askedUs = clock.monotonicUs()
-      const heartbeats = (await bucket.owners()).flatMap((owner) => (owner.token === token ? [] : owner.heartbeats))
+      const heartbeats = await this.otherHeartbeats()
       if (this.hasNew(heartbeats) && !isFirst) return false
-      const silenceMs = heartbeats.reduce((longest, one) => Math.max(longest, SILENT_LEASES * one.leaseMs), 0)
+      const silenceMs = SILENT_LEASES * longestLeaseMs(heartbeats)
       const leftMs = silenceMs - (askedUs - this.changedUs) / 1000
       if (silenceMs === 0 || leftMs <= 0) return true
       progress(`waiting ${Math.ceil(leftMs / 1000)} s for the lease of the previous cluster to expire`)
@@ -91,9 +102,22 @@ export class Takeover {
     }
   }
 
-  private hasNew(heartbeats: readonly Heartbeat[]): boolean {
+  private async otherHeartbeats(): Promise<readonly SeenHeartbeat[]> {
+    const { bucket, token } = this.parts
+    const { objects } = await bucket.list({ prefix: OWNERS_FOLDER })
+    const legacy = ownersIn(objects).flatMap((owner) => (owner.token === token ? [] : owner.legacyHeartbeats))
+    const heartbeats = legacy.map(({ key, leaseMs }) => ({ id: key, leaseMs }))
+    for (const { key } of objects) {
+      if (!isHeartbeatKey(key) || key === heartbeatKey(token)) continue
+      const heartbeat = decodeHeartbeat(await bucket.get(key))
+      heartbeats.push({ id: key + JSON.stringify(heartbeat), leaseMs: heartbeat?.leaseMs ?? DEFAULT_LEASE_MS })
+    }
+    return heartbeats
+  }
+
+  private hasNew(heartbeats: readonly SeenHeartbeat[]): boolean {
     const before = this.seen.size
-    for (const { key } of heartbeats) this.seen.add(key)
+    for (const { id } of heartbeats) this.seen.add(id)
     if (this.seen.size > before) this.changedUs = this.parts.clock.monotonicUs()
     return this.seen.size > before
   }
@@ -103,4 +127,8 @@ export class Takeover {
       fix: 'Stop one of the two clusters, and run the restore again on the other.',
     })
   }
+}
+
+function longestLeaseMs(heartbeats: readonly SeenHeartbeat[]): number {
+  return heartbeats.reduce((longest, { leaseMs }) => Math.max(longest, leaseMs), 0)
 }

@@ -1,6 +1,6 @@
 import type { LedPartition } from './led-partition.ts'
 import { Publisher, type PublisherEvents } from './publisher.ts'
-import { type SweepCounters, Sweeper } from './sweeper.ts'
+import { Sweeper, type SweeperDeps } from './sweeper.ts'
 import type { Duty } from './task.ts'
 import { TierRetention } from './total-retention.ts'
 
@@ -15,10 +15,10 @@ export interface PartitionTier {
 /** It keeps no state that a successor needs, so it can be dropped at any time. */
 export function createPartitionTier(
   led: LedPartition,
-  { sweepIntervalUs, counters, events }: { sweepIntervalUs: number; counters: SweepCounters; events: PublisherEvents },
+  deps: SweeperDeps & { readonly events: PublisherEvents },
 ): PartitionTier {
-  const sweeper = new Sweeper(led, sweepIntervalUs, counters)
+  const sweeper = new Sweeper(led, deps)
   const retention = new TierRetention(led)
-  const publisher = new Publisher(led, { retention, sweeper, events })
+  const publisher = new Publisher(led, { retention, sweeper, events: deps.events })
   return { duties: [retention.local, retention.remote, publisher, sweeper], publisher, sweeper }
 }

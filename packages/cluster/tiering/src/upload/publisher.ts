@@ -1,6 +1,6 @@
 import { IoError, LIMITS } from '@millrace/base'
 import { logStartOf, type TierCommit, type TierHead } from '@millrace/metadata'
-import { newObjectName, type ObjectKind, partitionFolder } from '../format/keys.ts'
+import { newObjectName, objectKey, type ObjectKind, partitionFolder } from '../format/keys.ts'
 import { bytesOf, extentOf } from '../format/manifest.ts'
 import type { Manifest, ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
@@ -46,6 +46,8 @@ export class Publisher implements Duty {
   private readonly sweeper: Sweeper
   private readonly events: PublisherEvents
   private draft: Draft | null = null
+  /** The segments below this offset were removed to make room, although the manifest may still list them. */
+  private freedEnd = 0
 
   constructor(led: LedPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
     this.led = led
@@ -86,6 +88,8 @@ export class Publisher implements Duty {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
+    // If the store has no room for a segment, the retry goes on to the manifest, which frees the expired ones.
+    if (this.retention.isManifestBehind) this.draft = draft
     const untilUs = led.nowUs() + GATHER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
       const name = this.nameFor('segment', draft)
@@ -97,14 +101,37 @@ export class Publisher implements Duty {
     return (this.draft = draft)
   }
 
-  private propose(draft: Draft): Task<NonNullable<Draft['proposal']>> {
+  private *propose(draft: Draft): Task<NonNullable<Draft['proposal']>> {
     const names: string[] = []
     const newName = (kind: ObjectKind): string => {
       const name = this.nameFor(kind, draft)
       names.push(name)
       return name
     }
-    return this.sweeper.writing(names, this.writeManifest(draft, newName))
+    try {
+      return yield* this.sweeper.writing(names, this.writeManifest(draft, newName))
+    } catch (error) {
+      if (error instanceof IoError && error.code === 'EOTHER') yield* this.makeRoom()
+      throw error
+    }
+  }
+
+  /**
+   * A store that is over its quota refuses even a manifest, so the segments below the committed start offset have to go first. No client
+   * reads them, but a restore reports them as missing until the manifest is replaced.
+   */
+  private *makeRoom(): Task {
+    const { id } = this.led
+    const head = this.led.head()
+    const { pages, segments } = yield* committedManifest(id, head)
+    for (const span of [...pages, ...segments]) {
+      if (span.endOffset <= this.freedEnd || span.baseOffset >= head.startOffset) continue
+      for (const { name, endOffset } of 'segments' in span ? yield* this.readableSegments(span) : [span]) {
+        if (endOffset <= this.freedEnd || endOffset > head.startOffset) continue
+        yield* ask({ kind: 'remove', key: objectKey(id, name) })
+        this.freedEnd = endOffset
+      }
+    }
   }
 
   private *writeManifest(draft: Draft, newName: (kind: ObjectKind) => string): Task<NonNullable<Draft['proposal']>> {

@@ -1,6 +1,7 @@
 import { IoError, type ObjectPage } from '@millrace/base'
 import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
+import type { FolderCount, Inventory } from './inventory.ts'
 import type { LedPartition } from './led-partition.ts'
 import { ask, type Duty, type Task } from './task.ts'
 
@@ -26,9 +27,15 @@ export interface SweepCounters {
   sweptObjects: number
 }
 
+export interface SweeperDeps {
+  readonly sweepIntervalUs: number
+  readonly inventory: Inventory
+  readonly counters: SweepCounters
+}
+
 /**
  * Removes a partition's garbage: at once what this leader knows of, and at intervals what a listing shows. Both are one duty, so the
- * manifest that a sweep compares with is not removed under it.
+ * manifest that a sweep compares with is not removed under it. An idle partition is listed only if the inventory disagrees with its head.
  */
 export class Sweeper implements Duty {
   readonly action = 'remove unused objects from the remote tier'
@@ -37,15 +44,21 @@ export class Sweeper implements Duty {
   private readonly led: LedPartition
   private readonly intervalUs: number
   private readonly counters: SweepCounters
+  private readonly inventory: Inventory
   private queue: Garbage[] = []
   private sweepAtUs: number
   private requests = 0
   private writingSinceUs: number | null = null
+  /** When the last write ended. Null once a sweep was late enough to abort what it has left unfinished. */
+  private writtenUs: number | null = null
+  /** The pages of the manifest at the last sweep. A head counts only its segments. */
+  private pages = 0
 
-  constructor(led: LedPartition, intervalUs: number, counters: SweepCounters) {
+  constructor(led: LedPartition, { sweepIntervalUs: intervalUs, inventory, counters }: SweeperDeps) {
     this.led = led
     this.intervalUs = intervalUs
     this.counters = counters
+    this.inventory = inventory
     this.sweepAtUs = led.nowUs() + (led.random.uint32() / 2 ** 32) * Math.min(intervalUs, FIRST_SWEEP_US)
     // The regular sweep follows, and finds the writes that were still on their way.
     if (led.mode === 'off') this.request()
@@ -72,20 +85,29 @@ export class Sweeper implements Duty {
       throw error
     } finally {
       this.writingSinceUs = null
+      this.writtenUs = this.led.nowUs()
     }
   }
 
   due(): 'cleanup' | null {
-    return this.queue.length > 0 || this.isSweepDue ? 'cleanup' : null
+    return this.queue.length > 0 || this.dueSweep() !== null ? 'cleanup' : null
   }
 
   *run(): Task {
     for (let count = 0; count < REMOVALS_PER_TASK && this.queue.length > 0; count++) yield* this.removeFirst()
-    if (this.isSweepDue) yield* this.sweep()
+    const count = this.dueSweep()
+    if (count !== null) yield* this.sweep(count)
   }
 
-  private get isSweepDue(): boolean {
-    return this.requests > 0 || this.led.nowUs() >= this.sweepAtUs
+  /** What is known of the folder, if a sweep is due and need not wait for the inventory. */
+  private dueSweep(): FolderCount | null {
+    const { led } = this
+    const nowUs = led.nowUs()
+    if (this.requests === 0 && nowUs < this.sweepAtUs) return null
+    // No leader has uploaded from a partition without records.
+    if (led.head().version === 0 && led.stableEnd() === 0) return { objects: 0, listedUs: nowUs }
+    if (this.requests > 0 || this.writtenUs !== null) return { objects: null, listedUs: nowUs }
+    return this.inventory.request(led.id, this.sweepAtUs - this.intervalUs / 2)
   }
 
   private *removeFirst(): Task {
@@ -108,13 +130,14 @@ export class Sweeper implements Duty {
     }
   }
 
-  private *sweep(): Task {
+  private *sweep({ objects, listedUs }: FolderCount): Task {
     const { led, requests } = this
     const beganUs = led.nowUs()
-    // No leader has uploaded from a partition without records.
-    const denial = led.head().version > 0 || led.stableEnd() > 0 ? yield* this.sweepFolder() : null
+    const { manifest, segments } = led.head()
+    const isClean = objects === (manifest === null ? 0 : 1 + this.pages + segments)
+    const denial = isClean ? null : yield* this.sweepFolder()
     this.requests -= requests
-    this.sweptUs = beganUs
+    this.sweptUs = isClean ? listedUs : beganUs
     if (beganUs >= this.sweepAtUs) this.sweepAtUs = led.nowUs() + this.intervalUs
     this.counters.sweeps++
     if (denial !== null) throw denial
@@ -131,7 +154,10 @@ export class Sweeper implements Duty {
     yield* removeListed(prefix, isGarbage, this.counters)
     const nowUs = this.led.nowUs()
     const ageUs = nowUs - (this.writingSinceUs ?? nowUs) + Math.min(this.intervalUs, UNFINISHED_US)
-    return yield* abortUploads(prefix, Math.ceil(ageUs / 1000))
+    const denial = yield* abortUploads(prefix, Math.ceil(ageUs / 1000))
+    this.pages = pages.length
+    if (denial === null && (this.writtenUs ?? nowUs) < nowUs - ageUs) this.writtenUs = null
+    return denial
   }
 }
 
@@ -152,12 +178,24 @@ function isPast(name: string, current: ObjectOrigin): boolean {
   return origin !== null && (origin.version <= current.version || origin.leaderEpoch < current.leaderEpoch)
 }
 
-/** Returns how many objects it has removed. Manifests are listed before pages and segments, so none outlasts what it refers to. */
+/** Returns how many objects it has removed. Listings have no order, so manifests go in a first pass: none may outlast what it refers to. */
 export function* removeListed(
   prefix: string,
   isGarbage: (name: string) => boolean,
   counters: SweepCounters,
 ): Task<number> {
+  let others = 0
+  const isGarbageManifest = (name: string): boolean => {
+    if (!isGarbage(name)) return false
+    if (name.includes('manifests/')) return true
+    others++
+    return false
+  }
+  const manifests = yield* removeMatching(prefix, isGarbageManifest, counters)
+  return others === 0 ? manifests : manifests + (yield* removeMatching(prefix, isGarbage, counters))
+}
+
+function* removeMatching(prefix: string, isGarbage: (name: string) => boolean, counters: SweepCounters): Task<number> {
   let removed = 0
   let cursor: string | null = null
   do {

@@ -1,17 +1,9 @@
-import { type Clock, Draw, type IoError, randomUuid, withDeadlines } from '@millrace/base'
+import { type Clock, Draw, ErrorCode, IoError, randomUuid, withDeadlines } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
 import { expect, test, vi } from 'vitest'
-import {
-  Bucket,
-  BucketOwnership,
-  newObjectName,
-  objectKey,
-  ownedStore,
-  ownerName,
-  snapshotKey,
-  Takeover,
-} from '../../src/index.ts'
+import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, snapshotsIn, Takeover } from '../../src/index.ts'
+import { claimKey, ownersIn } from '../../src/ownership/owners.ts'
 
 const LEASE_MS = 600
 const CLAIM = 'c'.repeat(22)
@@ -27,19 +19,27 @@ function scene(seed = 0) {
   const connect = (to = bucket) => withDeadlines(to.store(time.life), time, 500_000)
   /** What the controller of each cluster has recorded, by token. */
   const claims = new Map<string, string>()
+  const generations = new Map<string, number>()
   const broker = (tierOwner = randomUuid(random), to = bucket) => {
+    // The image lags behind the controller until the broker asks.
+    let generation = 0
     const image = {
       tierOwner,
       topics: new Map(),
-      tierHead: () => null,
-      configs: () => new Map(),
+      configs: () => new Map([['generation', String(generation)]]),
       get tierClaim() {
         return claims.get(tierOwner) ?? null
       },
     }
     const parts = { world, image, store: connect(to), leaseMs: LEASE_MS }
-    const ownership = new BucketOwnership(parts, (claim) => {
-      time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim))
+    const ownership = new BucketOwnership(parts, {
+      proposeClaim: (claim) => void time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim)),
+      proposeGeneration: (next, done) =>
+        void time.after(5000, () => {
+          if (next === (generations.get(tierOwner) ?? 0) + 1) generations.set(tierOwner, next)
+          generation = generations.get(tierOwner) ?? 0
+          done(ErrorCode.NONE)
+        }),
     })
     ownership.start()
     return { image, ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
@@ -61,7 +61,18 @@ function scene(seed = 0) {
   }
   const saveSnapshot = (counter: number, token: string) =>
     bucket.objects.set(snapshotKey(ownerName({ counter, token }), 1, token), new Uint8Array(1))
-  return { time, bucket, newBucket, claims, broker, saveSnapshot, takeover, succeeds, draw: new Draw(random) }
+  return {
+    time,
+    bucket,
+    newBucket,
+    claims,
+    generations,
+    broker,
+    saveSnapshot,
+    takeover,
+    succeeds,
+    draw: new Draw(random),
+  }
 }
 
 test('a wiped cluster changes nothing in the bucket of its predecessor, and says what to do', () => {
@@ -86,22 +97,118 @@ test('a wiped cluster changes nothing in the bucket of its predecessor, and says
   expect(bucket.objects).toEqual(before)
 })
 
-test('no sweep sees a folder with commits that the metadata has lost', () => {
-  const { time, bucket, broker } = scene()
-  const { image, store } = broker()
-  const random = new SeededRandom('names')
-  const place = { topic: 'orders', topicId: randomUuid(random), partition: 0 }
-  image.topics.set(place.topicId, {})
-  const errors: unknown[] = []
-  for (const version of [1, 2]) {
-    bucket.objects.set(
-      objectKey(place, newObjectName('manifest', { leaderEpoch: 0, version }, random)),
-      new Uint8Array(1),
-    )
-    store.list({ prefix: 'topics/' }, (error) => void errors.push(error?.message))
-    time.pass(LEASE_MS)
+test.each(SEEDS)('a cluster is fenced if, and only if, its metadata is older than its bucket (seed %i)', (seed) => {
+  const { time, bucket, generations, broker, draw } = scene(seed)
+  const token = 't'.repeat(22)
+  let brokers = [broker(token), broker(token), broker(token)]
+  const states = () => brokers.map(({ ownership }) => ownership.state)
+  const restart = (percent: number) => {
+    const dying = draw.subset(brokers, percent)
+    for (const { ownership } of dying) ownership.stop()
+    brokers = brokers.map((one) => (dying.includes(one) ? broker(token) : one))
   }
-  expect(errors).toEqual([undefined, expect.stringContaining('newer than the metadata')])
+  const act = () => {
+    const { store } = draw.pick(brokers)
+    const key = `${draw.pick(['topics', 'snapshots', 'points'])}/${draw.between(0, 5)}`
+    if (draw.chance(30)) store.remove(key, () => {})
+    else store.put(key, new Uint8Array(draw.between(1, 100)), () => {})
+    time.pass(draw.between(0, LEASE_MS / 2))
+  }
+  const runWithFaults = (steps: number, check: () => void) => {
+    const rate = () => draw.between(0, 80)
+    const rates = { refusedPer1000: rate(), hangsPer1000: rate(), lostPer1000: rate(), latePer1000: rate() }
+    bucket.faults = { ...CALM_BUCKET, ...rates, lateMeanUs: 400_000 }
+    for (let step = 0; step < steps; step++) {
+      restart(5)
+      act()
+      check()
+    }
+    bucket.heal()
+    time.pass(Math.max(0, bucket.settledUs - time.monotonicUs()) / 1000 + 3 * LEASE_MS)
+  }
+  const backups: number[] = []
+  runWithFaults(30, () => {
+    backups.push(generations.get(token) ?? 0)
+    expect(states()).not.toContain('outdated')
+  })
+  // One change after the backup is enough.
+  const backup = draw.chance(50) ? draw.pick(backups) : (generations.get(token) ?? 0)
+  act()
+  time.pass(2 * LEASE_MS)
+  for (const { ownership } of brokers) ownership.stop()
+  time.pass(LEASE_MS)
+  const before = new Map(bucket.objects)
+  generations.set(token, backup)
+  restart(100)
+  runWithFaults(60, () => expect(states()).not.toContain('owned'))
+  expect(bucket.objects).toEqual(before)
+  expect(states()).toEqual(['outdated', 'outdated', 'outdated'])
+  bucket.objects.delete(/owners\/\S+heartbeat/.exec(brokers[0]?.ownership.problem ?? '')?.[0] ?? '')
+  time.pass(2 * LEASE_MS)
+  expect(states()).toEqual(['owned', 'owned', 'owned'])
+})
+
+test('a shutdown records the last change, so even a backup of a moment before is fenced', () => {
+  const { time, generations, broker } = scene()
+  const { store, ownership, token } = broker()
+  time.pass(LEASE_MS)
+  const backup = generations.get(token) ?? 0
+  store.put('points/1', new Uint8Array(1), () => ownership.flush(() => ownership.stop()))
+  time.pass(LEASE_MS)
+  generations.set(token, backup)
+  const restored = broker(token)
+  time.pass(LEASE_MS)
+  expect(restored.ownership.state).toBe('outdated')
+})
+
+test('a corrupt heartbeat grants no lease, and is not overwritten', () => {
+  const { time, bucket, broker } = scene()
+  const old = broker()
+  time.pass(LEASE_MS)
+  old.ownership.stop()
+  time.pass(LEASE_MS)
+  bucket.objects.set(`owners/${old.token}.heartbeat`, Buffer.from('null'))
+  const { ownership } = broker(old.token)
+  time.pass(3 * LEASE_MS)
+  expect([ownership.state, ownership.problem]).toEqual(['unconfirmed', expect.stringContaining('is corrupt')])
+})
+
+test('the heartbeat of an earlier release delays a takeover, and its cluster goes on after an upgrade', async () => {
+  const { time, bucket, claims, broker, takeover, succeeds } = scene()
+  const token = 't'.repeat(22)
+  claims.set(token, CLAIM)
+  for (const suffix of [CLAIM, '01700000000000.2000'])
+    bucket.objects.set(`owners/0000000001-${token}.${suffix}`, new Uint8Array(0))
+  const startedUs = time.monotonicUs()
+  expect(await succeeds(takeover('new').checkAbandoned())).toBe(true)
+  expect(time.monotonicUs() - startedUs).toBeGreaterThanOrEqual(3_000_000)
+  const { ownership } = broker(token)
+  time.pass(LEASE_MS)
+  expect(ownership.state).toBe('owned')
+})
+
+test('a cluster whose heartbeats are refused may remove objects, but not after a takeover', async () => {
+  const { time, broker, takeover, succeeds } = scene()
+  const { ownership, unguarded } = broker()
+  time.pass(LEASE_MS)
+  vi.spyOn(unguarded, 'put').mockImplementation((key, _, done) =>
+    time.after(0, () => done(new IoError('EOTHER', key, 'full'))),
+  )
+  time.pass(2 * LEASE_MS)
+  const taking = takeover('n'.repeat(22))
+  expect(await succeeds(taking.checkAbandoned())).toBe(true)
+  for (let ms = 0; ms < LEASE_MS && ownership.removalError('a') !== null; ms++) time.pass(1)
+  expect([ownership.mayWrite, ownership.removalError('a')]).toEqual([false, null])
+  expect(await succeeds(taking.claim(CLAIM))).toBe(true)
+  expect(ownership.removalError('a')).not.toBeNull()
+})
+
+test('the current owner and the newest snapshot do not depend on the order of a listing', () => {
+  const owners = [2, 3, 1].map((counter) => ({ counter, token: CLAIM }))
+  const objects = owners
+    .flatMap((owner) => [claimKey(owner, CLAIM), snapshotKey(ownerName(owner), 1, CLAIM)])
+    .map((key) => ({ key, bytes: 0 }))
+  expect([ownersIn(objects).at(-1)?.counter, snapshotsIn(objects).at(-1)?.owner.counter]).toEqual([3, 3])
 })
 
 test.each(SEEDS)('of several empty stores, only one is ever owned, whenever brokers die (seed %i)', (seed) => {

@@ -172,16 +172,16 @@ test('a manifest that a running leader replaces after the listing is not missing
   expect(head?.endOffset).toBeGreaterThanOrEqual(history.head.endOffset)
 })
 
-test('manifests that the controllers have forgotten are adopted, whatever the leader epoch', async () => {
+test('manifests that cannot follow the snapshot are not adopted, but the loss is reported and their segments are kept', async () => {
   const history = new History(0)
   while (history.head.manifest === null) history.upload()
   const { head: outdated } = history
   while (history.head.version < outdated.version + 3) history.upload()
   history.remove(outdated.manifest ?? '')
   const known = { ...PLACE, head: outdated, leaderEpoch: history.leaderEpoch + 1 }
-  const { head, damage } = await adopt(history.bucket, known)
-  expect(damage).toEqual([])
-  expect(head?.endOffset).toBeGreaterThanOrEqual(history.head.endOffset)
+  const { damage, unlisted } = await adopt(history.bucket, known)
+  expect(damage).toEqual([expect.stringContaining('is missing')])
+  expect(unlisted.segments).toBeGreaterThan(0)
 })
 
 test('a manifest that cannot be read now is not skipped', async () => {

@@ -14,6 +14,7 @@ import {
   DutyRunner,
   encodeManifest,
   encodePage,
+  Inventory,
   type LedPartition,
   ManifestCache,
   objectKey,
@@ -60,14 +61,16 @@ export class ModelLeader {
     this.localStart = state.localStart
     this.bases = [state.localStart, ...draw.subset([...timestamps.keys()].slice(state.localStart + 1), 20)]
     const events = { published: () => {}, skipped: () => check(false, 'the remote tier has a hole') }
+    const inventory = new Inventory({ monotonicUs: () => world.nowUs }, () => 3)
     const tier = createPartitionTier(this.view(), {
       sweepIntervalUs: SWEEP_US,
       counters: { sweeps: 0, sweptObjects: 0 },
+      inventory,
       events,
     })
     const runner = new DutyRunner(world, 200_000)
     const owner = { perform: this.perform.bind(this), ended: () => {} }
-    this.duties = tier.duties.map((duty) => runner.add(duty, owner))
+    this.duties = [...tier.duties, inventory].map((duty) => runner.add(duty, owner))
   }
 
   check(): void {

@@ -73,7 +73,12 @@ export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: num
   }
 }
 
-/** Joins all pages of a listing. It fails if any page fails. */
+/** Sorts the objects of a listing by their keys. */
+export function sortedByKey(objects: readonly ObjectEntry[]): ObjectEntry[] {
+  return objects.toSorted((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)))
+}
+
+/** Joins all pages of a listing, and sorts it. It fails if any page fails. */
 export function listAll(store: ObjectStore, query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
   const objects: ObjectEntry[] = []
   const folders: string[] = []
@@ -81,7 +86,7 @@ export function listAll(store: ObjectStore, query: ObjectQuery, done: ObjectDone
     if (error !== null) return done(error, page)
     objects.push(...page.objects)
     folders.push(...page.folders)
-    if (page.cursor === null) done(null, { objects, folders, cursor: null })
+    if (page.cursor === null) done(null, { objects: sortedByKey(objects), folders: folders.toSorted(), cursor: null })
     else call = store.list({ ...query, cursor: page.cursor }, listed)
   }
   let call = store.list(query, listed)

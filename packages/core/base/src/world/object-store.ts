@@ -14,7 +14,7 @@ export interface ObjectEntry {
   readonly bytes: number
 }
 
-/** One page of a listing, in the order of the keys. */
+/** One page of a listing. Some stores, such as S3 Express, sort neither the pages nor their entries. */
 export interface ObjectPage {
   readonly objects: readonly ObjectEntry[]
   /** With `folders`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. */
@@ -47,7 +47,7 @@ export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<read
  * may hang, so callers set deadlines. A write or removal that failed or was cancelled may still take effect, at any later time.
  *
  * Errors: ENOENT only if the store is there and the object is not, EACCES for rejected credentials, EAGAIN for throttling, timeouts and
- * network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as a missing bucket.
+ * network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as a missing or full bucket.
  */
 export interface ObjectStore {
   /** For messages. It has no credentials. */

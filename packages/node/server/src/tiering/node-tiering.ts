@@ -52,6 +52,7 @@ export class NodeTiering implements Restores {
 
   async stop(): Promise<void> {
     await Promise.all([this.snapshots.stop(), ...Array.from(this.restores.values(), ({ run }) => run.cancel())])
+    await new Promise<void>((resolve) => this.node.tiering.ownership.flush(resolve))
   }
 
   get ownership(): string {

@@ -88,8 +88,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget): Promis
       partitions.flatMap((one, at) => one.damage.map((text) => `${topic}-${at}: ${text}`)),
     ),
   ]
-  const lost = (await bucket.owners()).findLast((owner) => owner.token === snapshot.image.tierOwner)
-  return { url: bucket.url, snapshot, lastSeenMs: lost?.heartbeats.at(-1)?.wallMs ?? null, topics, damage, notes }
+  const lastSeenMs = await bucket.lastSeenMs(snapshot.image.tierOwner)
+  return { url: bucket.url, snapshot, lastSeenMs, topics, damage, notes }
 }
 
 /** Rejects if the newest snapshots are those of several clusters. With equal counters, neither continues the other, and their order is random. */

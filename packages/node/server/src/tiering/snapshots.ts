@@ -1,4 +1,4 @@
-import { MillraceError, randomUuid, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
+import { randomUuid, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
 import type { Broker, BrokerContext, BrokerTiering } from '@millrace/broker'
 import type { Client } from '@millrace/client'
 import type { ClusterImage, FollowedImage } from '@millrace/metadata'
@@ -14,7 +14,7 @@ import {
   snapshotKey,
 } from '@millrace/tiering'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
-import { inChunks, partitionsOf, readState } from './saved-state.ts'
+import { inChunks, readState } from './saved-state.ts'
 
 const KEPT_SNAPSHOTS = 5
 /** A change waits at most this long for its snapshot, unless snapshots are slow. */
@@ -136,24 +136,14 @@ export class Snapshots {
     const { broker, bucket, last } = this
     const { clock } = broker.world
     const startedMs = clock.wallMs()
-    const before = last !== null && last.key === listed.at(-1)?.key ? last.state : await this.predecessor(listed)
+    const before =
+      last !== null && last.key === listed.at(-1)?.key
+        ? last.state
+        : ((await bucket.newestSnapshot(listed)).snapshot ?? NOTHING_SAVED)
     const source = { broker, bucket, client }
     this.last = await writeSnapshot(source, { owner, listed }, await readState(source, before))
     const isComplete = Math.min(this.last.state.groupsMs, this.last.state.schemasMs) >= startedMs
     this.dueUs = clock.monotonicUs() + (isComplete ? this.intervalMs : this.intervalMs / 10) * 1000
-  }
-
-  /** Rejects if the newest snapshot is ahead of the metadata, because it may be the only copy of the lost changes. */
-  private async predecessor(listed: readonly ListedSnapshot[]): Promise<SavedState> {
-    const { broker, bucket } = this
-    const { snapshot } = await bucket.newestSnapshot(listed)
-    if (snapshot === null) return NOTHING_SAVED
-    const outdated = await bucket.inTurns(outdatedPartition(broker.image, snapshot.image))
-    if (outdated === null) return snapshot
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      `The newest snapshot in ${bucket.url} has uploads of ${outdated} that this broker's metadata lacks, so it is not replaced. If the controllers were restored from a backup, stop this cluster and run "millrace restore" in an empty one. To give up the lost changes instead, move the folder snapshots/ away.`,
-    )
   }
 
   /** A broker that has lost the controller has stale metadata, which must not become the newest snapshot. */
@@ -170,18 +160,6 @@ export class Snapshots {
     const [end] = await admin.partitionOffsets([{ topic: SCHEMAS_TOPIC, partition: 0 }], 'last-stable').catch(() => [])
     return end ?? this.marks[0]
   }
-}
-
-/** Names a partition whose head is older than in `saved`. */
-function* outdatedPartition(image: ClusterImage, saved: ClusterImage): Steps<string | null> {
-  for (const chunk of inChunks(partitionsOf([...image.topics.values()]), 10_000)) {
-    for (const { topic, topicId, partition } of chunk) {
-      const versionIn = (one: ClusterImage): number => one.tierHead(topicId, partition)?.version ?? 0
-      if (versionIn(image) < versionIn(saved)) return `${topic}-${partition}`
-    }
-    yield
-  }
-  return null
 }
 
 function* marksOf(image: ClusterImage): Steps<unknown[]> {

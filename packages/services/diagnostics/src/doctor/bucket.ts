@@ -27,6 +27,12 @@ const ADVICE: Readonly<Record<string, Advice>> = {
     message: 'The configured bucket is not the one that the cluster owns',
     fix: 'Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared.',
   },
+  outdated: {
+    severity: 'problem',
+    message:
+      'The cluster no longer owns the bucket, because its metadata is older, as after the controllers were restored from a backup',
+    fix: "Stop this cluster, and run millrace restore in an empty one. The broker's log says how to give up the newer data instead.",
+  },
   restoring: {
     severity: 'problem',
     message: 'The restore from the bucket has not ended',

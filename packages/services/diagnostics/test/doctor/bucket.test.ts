@@ -6,7 +6,7 @@ function status(value: string): readonly ConfigEntry[] {
   return [{ name: 'remote.log.owner.status', value, source: 'default', readOnly: true, documentation: null }]
 }
 
-it.each(['foreign', 'superseded', 'missing'])(
+it.each(['foreign', 'superseded', 'missing', 'outdated'])(
   'a %s bucket is a problem, whether a setting or a metric says so',
   (state) => {
     const name = 'millrace_tiered_ownership'

@@ -35,6 +35,8 @@ export interface BucketParts {
   readonly random: Random
   /** The entries in a page of a listing. The default is 1,000. */
   readonly pageEntries?: number
+  /** Whether listings have an arbitrary order, as in S3 Express. By default they do in a third of the seeds. */
+  readonly isUnsorted?: boolean
   /** Called before a process's write or removal takes effect. `bytes` is null for a removal. */
   readonly changing?: (key: string, bytes: Uint8Array | null, by: Life) => void
 }
@@ -56,11 +58,13 @@ export class SimBucket {
   private readonly parts: BucketParts
   private readonly draw: Draw
   private readonly life: Life
+  private readonly isUnsorted: boolean
   private outages: readonly Outage[] = []
 
   constructor(parts: BucketParts) {
     this.parts = parts
     this.draw = new Draw(parts.random)
+    this.isUnsorted = parts.isUnsorted ?? parts.random.fork('listing order').uint32() % 3 === 0
     this.life = parts.schedule.newLife('bucket')
   }
 
@@ -70,6 +74,7 @@ export class SimBucket {
     return new SimObjectStore({
       objects: this.objects,
       pageEntries,
+      isUnsorted: this.isUnsorted,
       changing: (key, bytes) => changing?.(key, bytes, life),
       later: (run) => void schedule.post(this.delayUs(), life, run),
       send: (request, done) => this.send(life, request, done),

@@ -20,6 +20,7 @@ export interface BucketRequest<T> {
 interface BucketLink {
   readonly objects: Map<string, Uint8Array>
   readonly pageEntries: number
+  readonly isUnsorted: boolean
   changing(key: string, bytes: Uint8Array | null): void
   /** Runs an event of the process after the bucket's latency. */
   later(run: () => void): void
@@ -72,7 +73,8 @@ export class SimObjectStore implements ObjectStore {
   }
 
   list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
-    return this.send(this.begin(done), query.prefix, () => listObjects(this.link.objects, query, this.link.pageEntries))
+    const list = this.link.isUnsorted ? listUnsorted : listObjects
+    return this.send(this.begin(done), query.prefix, () => list(this.link.objects, query, this.link.pageEntries))
   }
 
   remove(key: string, done: ObjectDone<void>): ObjectCall {
@@ -113,4 +115,26 @@ export class SimObjectStore implements ObjectStore {
     this.calls.add(call)
     return call
   }
+}
+
+/** Lists in the order of the keys' hashes. That order is stable, so the pages have each object once even while others change. */
+function listUnsorted(objects: Map<string, Uint8Array>, query: ObjectQuery, pageEntries: number): ObjectPage {
+  const all = listObjects(objects, { ...query, cursor: null }, Infinity)
+  const rest = [...all.objects, ...all.folders.map((key) => ({ key, bytes: 0 }))]
+    .map((entry) => ({ entry, position: `${hash(entry.key)} ${entry.key}` }))
+    .filter(({ position }) => position > (query.cursor ?? ''))
+    .toSorted((a, b) => (a.position < b.position ? -1 : 1))
+  const page = rest.slice(0, pageEntries).map(({ entry }) => entry)
+  return {
+    objects: page.filter(({ key }) => !key.endsWith('/')),
+    folders: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
+    cursor: rest.length > pageEntries ? (rest[pageEntries - 1]?.position ?? null) : null,
+  }
+}
+
+/** FNV-1a. */
+function hash(text: string): number {
+  let value = 0x811c_9dc5
+  for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x0100_0193)
+  return value >>> 0
 }
