@@ -61,7 +61,7 @@ const REQUIREMENTS: readonly Requirement[] = [
     fix: 'npm run setup -- docker',
   },
   {
-    name: 'PostgreSQL 18 and MySQL 8.4',
+    name: 'PostgreSQL 18, MySQL 8.4 and SeaweedFS',
     suites: ['connectors'],
     isMet: () => onPath('micromamba'),
     fix: 'install micromamba',

@@ -73,7 +73,8 @@ export class S3Bucket {
       if (bytes > (announced ?? Infinity)) break
     }
     if (bytes !== (announced ?? bytes)) throw invalidResponse('GetObject', `has ${bytes} bytes instead of ${announced}`)
-    return joined(chunks)
+    // SeaweedFS answers for a folder with an empty body and an empty ETag.
+    return bytes === 0 && object.ETag === '""' ? null : joined(chunks)
   }
 
   async list({ prefix, folders, cursor }: ObjectQuery, sending: Sending = {}): Promise<ObjectPage> {

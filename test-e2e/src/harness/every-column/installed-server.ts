@@ -16,7 +16,7 @@ export type InstalledName = 'postgresql=18' | 'mysql-server=8'
 export const CAN_INSTALL = spawnSync('micromamba', ['--version']).status === 0
 if (!CAN_INSTALL)
   process.stdout.write(
-    'Skipping tests that need PostgreSQL 18 or MySQL 8.4. To get them, put micromamba on the PATH.\n',
+    'Skipping tests that need PostgreSQL 18, MySQL 8.4 or SeaweedFS. To get them, put micromamba on the PATH.\n',
   )
 
 const run = promisify(execFile)
@@ -24,7 +24,7 @@ const START_MS = 120_000
 const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'test' }
 
 /** Installs the server if it is missing. Two tests at once share one installation. */
-async function installed(name: InstalledName): Promise<string> {
+export async function installed(name: InstalledName | 'seaweedfs=4.18'): Promise<string> {
   mkdirSync(TEST_CACHE, { recursive: true })
   const folder = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
   const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" && touch "$0/.complete"; }`
@@ -122,7 +122,8 @@ async function ended(child: ChildProcess): Promise<void> {
   await gone
 }
 
-async function started(child: ChildProcess, isReady: () => Promise<boolean>): Promise<void> {
+/** Rejects if the server exits, or is not ready in time. */
+export async function started(child: ChildProcess, isReady: () => Promise<boolean>): Promise<void> {
   for (const end = Date.now() + START_MS; Date.now() < end && child.exitCode === null; await sleep(100))
     if (await isReady()) return
   throw new Error('it is not ready')

@@ -8,6 +8,8 @@ import type { ContractCase, ContractEnv } from './contract-case.ts'
 /** An empty store. Give it pages of a few entries, if it allows that. */
 export interface ObjectStoreEnv extends ContractEnv {
   readonly store: ObjectStore
+  /** The store still lists a folder for a while after its last object was removed. */
+  readonly keepsEmptyFolders?: boolean
 }
 
 /** What every `ObjectStore` must do. */
@@ -70,12 +72,15 @@ const CASES: Readonly<Record<string, (env: ObjectStoreEnv) => Promise<void>>> = 
     const pick = (from: readonly string[]): string => from[random.below(from.length)] as string
     const folders = ['', 'a/', 'a-b/', 'a/0/', 'a/1/', '.a~_/0/']
     const model = new Map<string, number>()
+    const isEmptyFolder = (entry: string): boolean =>
+      entry.endsWith('/') && ![...model.keys()].some((key) => key.startsWith(entry))
     for (let step = 0; step < 40; step++) {
       const key = pick(folders) + pick(['a.x', 'a0', 'z'])
       if (model.delete(key)) await ask<void>(env, (done) => env.store.remove(key, done))
       else await put(env, key, 'x'.repeat(step)).then(() => model.set(key, step))
       const query = { prefix: pick(['', pick(folders)]), folders: random.below(2) === 0 }
-      assert.deepEqual(await list(env, query), expectedListing(model, query))
+      const listed = (await list(env, query)).filter((entry) => env.keepsEmptyFolders !== true || !isEmptyFolder(entry))
+      assert.deepEqual(listed, expectedListing(model, query))
     }
   },
 }

@@ -13,6 +13,7 @@ import {
 import { type ClusterImage, restoreAttempt, tierGeneration } from '@millrace/metadata'
 import { TOPICS_FOLDER } from '../format/keys.ts'
 import { SNAPSHOTS_FOLDER, snapshotsIn } from '../format/snapshot.ts'
+import { POINTS_FOLDER } from '../points/keys.ts'
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
 import { claimKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
 
@@ -60,7 +61,7 @@ interface Lease {
   readonly endsUs: number
 }
 
-const DATA_FOLDERS = [TOPICS_FOLDER, SNAPSHOTS_FOLDER, 'points/']
+const DATA_FOLDERS = [TOPICS_FOLDER, SNAPSHOTS_FOLDER, POINTS_FOLDER]
 const EMPTY = new Uint8Array(0)
 /** How often a broker looks for its cluster's token or claim in the metadata. */
 const TOKEN_POLL_MS = 100

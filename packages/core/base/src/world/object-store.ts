@@ -17,7 +17,7 @@ export interface ObjectEntry {
 /** One page of a listing. Some stores, such as S3 Express, sort neither the pages nor their entries. */
 export interface ObjectPage {
   readonly objects: readonly ObjectEntry[]
-  /** With `folders`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. */
+  /** With `folders`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. Some stores list emptied ones. */
   readonly folders: readonly string[]
   /** The `cursor` for the next page; null on the last one. */
   readonly cursor: string | null
