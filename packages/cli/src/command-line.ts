@@ -13,6 +13,7 @@ import {
   addConfig,
   addSecurity,
   addLog,
+  addBackup,
   addRestore,
   addChaos,
 } from './command-line/nodes.ts'
@@ -69,6 +70,7 @@ export function createProgram(): Command {
   addDoctor(program)
   addChanges(program)
   addLog(program)
+  addBackup(program)
   addRestore(program)
   addMigrate(program)
   addConnect(program)

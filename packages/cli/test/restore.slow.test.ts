@@ -1,121 +1,52 @@
-import { cpSync, globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { IoError } from '@millrace/base'
-import { createClient, type RestoreReport } from '@millrace/client'
-import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { createClient } from '@millrace/client'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connectTo, propertiesFile, type Ended, ended, run, startProcess, watchOutput } from './command.ts'
+import { connectTo, type Ended, propertiesFile, run } from './command.ts'
+import {
+  AUTHORIZER,
+  failUploads,
+  QUICK,
+  register,
+  Site as PointSite,
+  startLocal,
+  TIERED,
+  tieringOf,
+  until,
+  upload,
+  valuesOf,
+} from './restore-site.ts'
 
-const TIERED = { 'remote.storage.enable': 'true' }
-const QUICK = {
-  'remote.log.owner.lease.ms': '600',
-  'remote.log.snapshot.interval.ms': '100',
-  'remote.log.manager.task.interval.ms': '20',
-  'remote.log.sweep.interval.ms': '100',
-  'remote.log.roll.ms': '20',
-}
-const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
-const until = (isTrue: () => unknown): Promise<unknown> => vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
-const tieringOf = (cluster: TestCluster) => cluster.node(1).broker?.tiering ?? expect.unreachable()
-const valuesOf = async (cluster: TestCluster, topic: string) => (await cluster.records(topic)).map(({ value }) => value)
-
-/** A directory as a bucket, and the clusters that use it. */
-class Site {
-  readonly directory = mkdtempSync(join(tmpdir(), 'millrace-restore-'))
-  readonly url = pathToFileURL(this.directory).href
-
-  constructor() {
-    onTestFinished(() => rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 }))
+class Site extends PointSite {
+  override restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {
+    return super.restore(cluster, '--from-snapshot', ...args)
   }
+}
 
-  async cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-    const properties = {
-      'remote.log.storage.url': this.url,
-      ...QUICK,
-      ...options.properties,
+describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
+  it('restores a bucket that release 3bae461c wrote, with its tiered audit log', async () => {
+    const site = new PointSite()
+    const objects = JSON.parse(readFileSync(new URL('bucket-3bae461c.json', import.meta.url), 'utf8')) as Record<
+      string,
+      string
+    >
+    for (const [key, content] of Object.entries(objects)) {
+      mkdirSync(dirname(join(site.directory, key)), { recursive: true })
+      writeFileSync(join(site.directory, key), content, 'base64')
     }
-    const cluster = await createTestCluster({ ...options, properties })
-    onTestFinished(() => cluster.close())
-    await until(() => tieringOf(cluster).ownership.state !== 'unconfirmed')
-    return cluster
-  }
+    const next = await site.cluster({ properties: { 'changes.topic.enable': 'true' } })
+    const { admin } = next.client
+    await admin.quotas.alter([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1000 } }])
+    await until(() => next.node(1).broker?.context.image.topicByName('__changes'))
+    await expect(admin.alterTopicConfigs('__changes', TIERED)).rejects.toThrow('cannot use tiered storage')
+    expect((await site.restore(next, '--at', '1 s ago')).stderr).toContain('has no restore points')
+    expect(await site.report(next)).toMatchObject({ pointAt: null, damage: [] })
+    expect([await valuesOf(next, 'orders'), await valuesOf(next, 'plain')]).toEqual([['a', 'b'], []])
+    expect(await admin.groups.offsets('readers')).toMatchObject([{ offset: 1 }])
+    expect((await valuesOf(next, '__changes')).join()).toContain('plain')
+  })
 
-  /** A cluster whose topic `orders` has two uploaded records. */
-  async withOrders(options: TestClusterOptions = {}): Promise<TestCluster> {
-    const cluster = await this.cluster(options)
-    await cluster.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })
-    await upload(cluster, 'orders', ['a', 'b'])
-    return cluster
-  }
-
-  files(pattern: string): string[] {
-    return globSync(join(this.directory, pattern)).toSorted()
-  }
-
-  /** Waits for a snapshot that begins after this call. */
-  async snapshot(): Promise<void> {
-    for (const _ of [1, 2]) {
-      const last = this.files('snapshots/*').at(-1)
-      await until(() => this.files('snapshots/*').at(-1) !== last)
-    }
-  }
-
-  restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {
-    return run(['restore', this.url, ...connectTo(cluster), ...args])
-  }
-
-  async report(cluster: TestCluster, ...args: string[]): Promise<RestoreReport> {
-    const { code, stdout, stderr } = await this.restore(cluster, '--json', ...args)
-    if (code !== 0) throw new Error(stderr)
-    return JSON.parse(stdout) as RestoreReport
-  }
-}
-
-async function upload(cluster: TestCluster, topic: string, values: readonly string[], partition = 0): Promise<void> {
-  await cluster.send(
-    topic,
-    values.map((value) => ({ value, partition })),
-  )
-  const { latest } = await cluster.client.admin.offsets(topic, partition)
-  const { topicId } = await cluster.client.admin.describeTopic(topic)
-  await until(() => cluster.node(1).broker?.context.image.tierHead(topicId, partition)?.endOffset === latest)
-}
-
-/** Makes the first node's uploads to a folder fail. */
-function failUploads(cluster: TestCluster, folder: string): { mockRestore(): void } {
-  const store = tieringOf(cluster).unguardedStore
-  const usual = store.upload.bind(store)
-  return vi
-    .spyOn(store, 'upload')
-    .mockImplementation((key, source, done) =>
-      usual(key, key.startsWith(folder) ? (fail) => fail(new IoError('EOTHER', key, 'injected'), null) : source, done),
-    )
-}
-
-async function register({ registry }: TestCluster, subject: string, type: string): Promise<unknown> {
-  const request = {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ schema: `"${type}"` }),
-  }
-  return ((await (await fetch(`${registry}/subjects/${subject}/versions`, request)).json()) as { id: number }).id
-}
-
-/** Runs a command that starts a local cluster. */
-async function startLocal(...args: string[]) {
-  const child = startProcess(...args, '--port', '0', '--json')
-  const [output, end] = [watchOutput(child), ended(child)]
-  const stop = async () => void (child.kill() && (await end))
-  onTestFinished(stop)
-  await until(() => output().includes('"bootstrap"'))
-  const client = createClient({ bootstrap: [/"bootstrap":\[?"([^"]+)/.exec(output())?.[1] ?? ''] })
-  onTestFinished(() => client.close())
-  return { client, stop }
-}
-
-describe('millrace restore', { timeout: 120_000 }, () => {
   it('is advised by doctor for a foreign bucket, and does not claim it while a needed broker is cordoned', async () => {
     const site = new Site()
     const lost = await site.withOrders()
@@ -393,7 +324,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const data = new Site()
     expect((await run(['restore', data.url, '--data', data.directory])).stderr).toContain('has no snapshot')
     expect(readdirSync(data.directory)).not.toContain('owners')
-    const { client } = await startLocal('restore', site.url, '--data', data.directory)
+    const { client } = await startLocal('restore', site.url, '--from-snapshot', '--data', data.directory)
     expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
     expect(await client.admin.groups.offsets('late')).toMatchObject([{ offset: 1 }])
   })

@@ -181,9 +181,36 @@ export function addLog(program: Command): void {
     .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
 }
 
+const AT = 'use the newest restore point that is not after this time, such as "2026-01-31 12:00" or "2 h ago"'
+
+export function addBackup(program: Command): void {
+  const backup = program.command('backup').description('take and verify restore points in the bucket of a cluster')
+  withCluster(backup.command('verify'))
+    .description('download a restore point and verify all its checksums; exit code 1 if it is damaged')
+    .option('--at <time>', AT)
+    .action(async (options) => (await import('../commands/backup.ts')).verifyBackup(options))
+}
+
 export function addRestore(program: Command): void {
-  withCluster(program.command('restore <url>'))
-    .description('restore an empty cluster from the bucket of a lost one, and show what is missing')
+  withCluster(program.command('restore [url]'))
+    .description('restore an empty cluster from the bucket of a lost one, or one topic into a running cluster')
+    .option('--at <time>', AT)
+    .addOption(new Option('--list', 'list the restore points').conflicts(['at', 'data', 'topic', 'fromSnapshot']))
+    .addOption(
+      new Option('--topic <name>', 'restore only this topic, into a running cluster').conflicts([
+        'data',
+        'force',
+        'allowMissing',
+        'fromSnapshot',
+      ]),
+    )
+    .option('--as <name>', 'with --topic: name of the new topic (default: the old name)')
+    .addOption(
+      new Option(
+        '--from-snapshot',
+        'ignore the restore points; restore the metadata and all uploaded segments of tiered topics',
+      ).conflicts('at'),
+    )
     .option('--dry-run', 'show what would be restored and what is missing, without changing anything')
     .option('--force', 'take the bucket even from a cluster that is still running')
     .option('--allow-missing', 'restore the rest if objects in the bucket are missing or corrupt')
@@ -196,7 +223,12 @@ export function addRestore(program: Command): void {
     )
     .option('-n, --nodes <count>', 'with --data: number of nodes (default: 1)', unsigned)
     .option('-p, --port <port>', 'with --data: client port of the first node (default: 9092)', unsigned)
-    .action(async (url, options) => (await import('../commands/restore.ts')).restore(url, options))
+    .action(async (url, options, command: Command) => {
+      const isClusterNamed = ['bootstrap', 'commandConfig'].some(
+        (name) => (command.getOptionValueSource(name) ?? 'default') !== 'default',
+      )
+      await (await import('../commands/restore.ts')).restore(url, { ...options, isClusterNamed })
+    })
 }
 
 export function addChaos(program: Command): void {

@@ -71,6 +71,8 @@ export interface Broker {
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal
   /** Carries Kafka's protocol and HTTP between nodes. */
   readonly nodeStreams: NodeStreams
+  /** Requests between brokers, for the node's services. */
+  readonly requests: Pick<BrokerRequests, 'serve' | 'send'>
   /** How far the groups that this broker coordinates are behind. */
   readonly lags: GroupLags
   /** Null without `remote.log.storage.url`. */
@@ -110,7 +112,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly disks: DiskParts
   private readonly streams: ReplicationStreams
   private readonly groups: GroupCoordinator
-  private readonly requests: BrokerRequests
+  readonly requests: BrokerRequests
   private readonly shareCoordinator: ShareCoordinator
   private readonly sharePartitions: LedSharePartitions
   private readonly replicaSet: ReplicaSet

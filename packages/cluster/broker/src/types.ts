@@ -163,7 +163,7 @@ export interface Replica {
    */
   waits?(done: () => void): boolean
   readonly transactions: ReplicaTransactions
-  readonly copied: CopiedLog
+  readonly copied: CopiedLog & LoadedLog
   /** While it stays the same, so does `fetchState` for a reader that has read everything. Unique among the replicas of the broker. Null: unknown. */
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
@@ -213,6 +213,14 @@ export interface CopiedLog {
    * mirror topic, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.
    */
   append(batches: readonly Uint8Array[]): ErrorCode
+}
+
+/** What a leader loads from a restore point. */
+export interface LoadedLog {
+  /** Meanwhile nothing else writes to the log. */
+  readonly isLoading: boolean
+  /** Like `CopiedLog.append`, but the batches also keep their leader epochs. CORRUPT_MESSAGE: they are damaged, or do not continue the log. */
+  load(batches: readonly Uint8Array[]): ErrorCode
 }
 
 /** The replicas of this broker. */

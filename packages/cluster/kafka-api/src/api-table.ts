@@ -252,7 +252,7 @@ export const API_TABLE: readonly ServedApi[] = [
 /** The APIs of a broker with remote storage. */
 export const TIERED_API_TABLE: readonly ServedApi[] = [
   ...API_TABLE,
-  served(RestoreClusterApi, [0, 0], restoreClusterAccess, restoreCluster),
+  served(RestoreClusterApi, [0, 1], restoreClusterAccess, restoreCluster),
 ]
 
 function served<Request, Response>(

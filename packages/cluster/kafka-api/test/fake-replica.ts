@@ -41,6 +41,8 @@ export class FakeReplica implements Replica {
   readonly partition: number
   readonly batches: Uint8Array[] = []
   copied: Replica['copied'] = {
+    isLoading: false,
+    load: () => ErrorCode.POLICY_VIOLATION,
     source: null,
     endOffset: 0,
     isCompacted: false,

@@ -46,7 +46,20 @@ export { tierLocationOf } from './tier-location.ts'
 export { isTiered } from './tiered-topics.ts'
 export { mayUpload } from './tier-commits.ts'
 export { restoredClusterRecords, restoreObstacle } from './restore.ts'
-export { holdsOf, holdsRecord, restoreAttempt, type RestoredTopic, type RestoreStep } from './restore-state.ts'
+export { logStartRecord } from './log-starts.ts'
+export {
+  clusterSource,
+  clusterSourceRecord,
+  holdsOf,
+  holdsRecord,
+  isLoading,
+  RESTORE as RESTORE_RESOURCE,
+  topicSource,
+  topicSourceRecord,
+  restoreAttempt,
+  type RestoredTopic,
+  type RestoreStep,
+} from './restore-state.ts'
 export { configRecord } from './snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './log-dirs.ts'
 export { isGenerationResource, tierGeneration } from './tier-generation.ts'

@@ -9,14 +9,21 @@ import { Placement } from './placement.ts'
 import type { MetadataRecord } from './records.ts'
 import { REMOVED_USERS } from './removed-users.ts'
 import type { Decision, Outcome, RequestOf } from './requests.ts'
-import { restoreAttempt, restoreAttemptRecord, type RestoredTopic } from './restore-state.ts'
+import {
+  clusterSource,
+  clusterSourceRecord,
+  staleSourceRecords,
+  restoreAttempt,
+  restoreAttemptRecord,
+  type RestoredTopic,
+} from './restore-state.ts'
 import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
 import { configRecord } from './snapshot.ts'
 import { claimRecords } from './tier-location.ts'
-import { newPartitions } from './topics.ts'
+import { checkName, newPartitions } from './topics.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
-/** More producer IDs than a cluster allocates between two snapshots. */
+/** More producer IDs than a cluster allocates after the oldest snapshot or restore point that it keeps. */
 const PRODUCER_ID_GAP = 1_000_000_000
 
 /** Decides one step of a restore. Each step can be repeated. */
@@ -41,12 +48,13 @@ export function restoreObstacle(image: ClusterImage): string | null {
 
 /**
  * What a restore copies from the `lost` cluster besides its topics. Nothing that belongs to single brokers is copied. Users of the
- * `present` cluster keep their passwords, so that the operator is not locked out.
+ * `present` cluster keep their passwords, so that the operator is not locked out. `laterOwners` counts the owners of the bucket after
+ * the lost one, each of which may have used a range of producer IDs.
  */
 export function* restoredClusterRecords(
   lost: ClusterImage,
   present: ClusterImage,
-  nowMs: number,
+  { nowMs, laterOwners }: { readonly nowMs: number; readonly laterOwners: number },
 ): Iterable<MetadataRecord> {
   for (const [name, level] of lost.features)
     if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
@@ -59,7 +67,7 @@ export function* restoredClusterRecords(
       ? Math.floor(nowMs)
       : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
   // Unlike a new range, this setting also makes brokers drop the blocks that they hold.
-  yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + PRODUCER_ID_GAP))
+  yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + laterOwners * PRODUCER_ID_GAP))
   for (const [user, credentials] of lost.scramUsers)
     for (const [mechanism, credential] of credentials)
       if (present.scramCredential(user, mechanism) === null) yield scramRecord(user, mechanism, credential)
@@ -76,8 +84,13 @@ function recordsOf(
   context: MachineContext,
   { attempt, step, records, topics }: RequestOf<'restoreMetadata'>,
 ): readonly MetadataRecord[] {
-  const { state, config } = context
+  const { state } = context
   const current = restoreAttempt(state)
+  const missing = topics.filter(({ topicId }) => !state.topics.has(topicId))
+  if (step === 'topic') {
+    for (const { name } of missing) checkName(context, name, new Map())
+    return [...staleSourceRecords(state), ...records, ...creationRecords(context, missing)]
+  }
   if (step === 'begin') {
     const obstacle = restoreObstacle(state)
     if (obstacle !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, obstacle)
@@ -85,23 +98,31 @@ function recordsOf(
   }
   if (step === 'end' && current === null) return []
   if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')
-  if (step === 'end') return [restoreAttemptRecord(null)]
-  // Coordinators are using the internal topics that exist.
-  const created = topics.filter(
-    ({ topicId, name }) => !state.topics.has(topicId) && !(isInternalTopic(name) && state.topicByName(name) !== null),
-  )
+  if (step === 'end') return [restoreAttemptRecord(null), clusterSourceRecord(null)]
+  const created = missing.filter((topic) => !keepsOwn(state, topic))
+  return [...withSecurityLevel(state, records), ...creationRecords(context, created)]
+}
+
+/** An internal topic of this cluster gives way only to one that brings records. */
+function keepsOwn(image: ClusterImage, { name, records }: RestoredTopic): boolean {
+  const hasRecords = clusterSource(image) !== null || records.some((record) => record.name === 'tierHead')
+  return isInternalTopic(name) && image.topicByName(name) !== null && !hasRecords
+}
+
+function creationRecords(context: MachineContext, created: readonly RestoredTopic[]): readonly MetadataRecord[] {
+  const { state, config } = context
   const count = created.reduce((sum, { partitions }) => sum + partitions, 0)
   if (state.partitionCount + count > config.maxPartitions)
     throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
-      `it may have at most ${config.maxPartitions} partitions; raise max.partitions on the controllers`,
+      `the cluster may have at most ${config.maxPartitions} partitions; raise max.partitions on the controllers`,
     )
   context.divider.visited += count
   const placement = new Placement(context)
-  return [...withSecurityLevel(state, records), ...created.flatMap((topic) => topicRecords(context, topic, placement))]
+  return created.flatMap((topic) => topicRecords(context, topic, placement))
 }
 
-/** A topic with the same name has no records, because no client could write any. */
+/** A topic with the same name is internal or empty, and is replaced. */
 function topicRecords(context: MachineContext, topic: RestoredTopic, placement: Placement): readonly MetadataRecord[] {
   const { topicId, name, leaderEpoch } = topic
   const replaced = context.state.topicByName(name)

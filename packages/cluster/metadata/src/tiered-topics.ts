@@ -1,4 +1,4 @@
-import { ErrorCode, INTERNAL_TOPICS } from '@millrace/base'
+import { ErrorCode, isInternalTopic } from '@millrace/base'
 import { mirrorSource, parseBoolean, parseList, type Properties } from '@millrace/settings'
 import type { ClusterImage, ConfigResource, TopicImage } from './image.ts'
 import { Rejected } from './outcome.ts'
@@ -24,7 +24,8 @@ export function checkTiering(image: ClusterImage, topic: string, next: Propertie
 }
 
 function enabledProblem(image: ClusterImage, topic: string, next: Properties): string | null {
-  if (INTERNAL_TOPICS.has(topic)) return `the internal topic ${topic} cannot use tiered storage`
+  // Earlier releases accepted it for the audit log.
+  if (isInternalTopic(topic) && !isTiered(image, topic)) return `the internal topic ${topic} cannot use tiered storage`
   if (mirrorSource(next) !== null) return 'a mirror topic cannot use tiered storage; enable it after the promotion'
   return isTiered(image, topic) ? null : tierLocationProblem(image)
 }

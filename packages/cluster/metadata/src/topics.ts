@@ -65,7 +65,8 @@ function failed(topic: NewTopic): Omit<NewTopicResult, keyof Outcome> {
   return { name: topic.name, topicId: ZERO_UUID, partitions: -1, replicationFactor: -1, configs: new Map() }
 }
 
-function checkName({ state }: MachineContext, name: string, created: ReadonlyMap<string, string>): void {
+/** Throws `Rejected` unless a new topic may have this name. */
+export function checkName({ state }: MachineContext, name: string, created: ReadonlyMap<string, string>): void {
   const problem = topicNameProblem(name)
   if (problem !== null) throw new Rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
   if (state.topicByName(name) !== null)

@@ -23,9 +23,18 @@ export { BucketOwnership, OWNERSHIP_STATES } from './ownership/bucket-ownership.
 export { ownedStore } from './ownership/owned-store.ts'
 export { type Owner, ownerName } from './ownership/owners.ts'
 export * from './restore/adoption.ts'
-export { Bucket, mapConcurrently } from './restore/bucket.ts'
+export { Bucket, damageIn, mapConcurrently } from './restore/bucket.ts'
+export { readTier } from './restore/tier-reader.ts'
 export { Takeover } from './restore/takeover.ts'
 export { type Extent, inChunks, type SavedLog } from './points/format.ts'
 export { type ListedPoint, POINTS_FOLDER } from './points/keys.ts'
 export { PackWriter } from './points/pack.ts'
-export { checkPoint, listPoints, openPoint, readLogs, type RestorePoint, type SavedBatches } from './points/reader.ts'
+export {
+  checkPoint,
+  type DamageHandler,
+  listPoints,
+  openPoint,
+  readLogs,
+  type RestorePoint,
+  type SavedBatches,
+} from './points/reader.ts'

@@ -168,6 +168,12 @@ export function setProducer(
   writeInt32(bytes, at + 17, computeCrc(bytes, at))
 }
 
+/** Makes the batch one without a producer and a transaction, and updates the CRC. */
+export function clearProducer(bytes: Uint8Array, at: number): void {
+  writeInt16(bytes, at + 21, attributes(bytes, at) & ~TRANSACTIONAL_BIT)
+  setProducer(bytes, at, { producerId: NONE, producerEpoch: NONE, baseSequence: NONE })
+}
+
 /** The producer of a batch; all fields are {@link NONE} if it is not idempotent. */
 export interface ProducerFields {
   readonly producerId: number

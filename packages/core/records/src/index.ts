@@ -20,6 +20,7 @@ export {
   batchBytes,
   clearDeleteHorizon,
   clearLogAppendTime,
+  clearProducer,
   codec,
   computeCrc,
   crcMatches,

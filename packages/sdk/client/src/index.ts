@@ -29,7 +29,19 @@ export type { QuorumDescription, QuorumListener, QuorumReplica, Voter } from './
 export { QuotaAdmin } from './admin/quotas.ts'
 export type { ClientQuotas, QuotaChange, QuotaEntity, QuotaFilter } from './admin/quotas.ts'
 export type { OffsetPlace, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
-export type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreOptions, RestoreReport } from './admin/restore.ts'
+export type {
+  BackupVerification,
+  BucketOptions,
+  RestorePoint,
+  RestorePointOptions,
+  RestoreTopicOptions,
+  TopicRestoreReport,
+  LoweredOffset,
+  RestoredPartition,
+  RestoredTopic,
+  RestoreOptions,
+  RestoreReport,
+} from './admin/restore.ts'
 export { ScramAdmin } from './admin/scram.ts'
 export type {
   NewScramCredential,

@@ -1,5 +1,11 @@
 import type { Uuid } from '@millrace/base'
-import { type ImageChanges, isBalancerResource, isGenerationResource, type PartitionImage } from '@millrace/metadata'
+import {
+  type ImageChanges,
+  isBalancerResource,
+  isGenerationResource,
+  type PartitionImage,
+  RESTORE_RESOURCE,
+} from '@millrace/metadata'
 
 /** What several metadata entries changed in the image. Listeners see only its latest state. */
 export class CollectedChanges {
@@ -42,7 +48,7 @@ export class CollectedChanges {
 
   /** Whether the settings of this broker have changed, or the defaults of all brokers. */
   reconfigures(brokerId: number): boolean {
-    return this.brokerConfigs.has('') || this.brokerConfigs.has(String(brokerId))
+    return ['', String(brokerId), RESTORE_RESOURCE.name].some((name) => this.brokerConfigs.has(name))
   }
 
   /** Topics with new or changed partitions. */

@@ -3,7 +3,8 @@ import { baseOffset, nextOffset, setLeaderEpoch } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
-import type { CopiedLog } from '../types.ts'
+import type { CopiedLog, LoadedLog } from '../types.ts'
+import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
@@ -12,8 +13,8 @@ interface CopyServices {
   readonly counters: BrokerCounters
 }
 
-/** The batches that a leader mirrors from a topic of another cluster. They keep their offsets, and are replicated like all others. */
-export class CopiedAppends implements CopiedLog {
+/** The batches that a leader mirrors from a topic of another cluster, or loads from a restore point. They keep their offsets, and are replicated like all others. */
+export class CopiedAppends implements CopiedLog, LoadedLog {
   private readonly replica: LeaderReplica
   private readonly services: CopyServices
   private readonly log: GuardedLog
@@ -26,6 +27,10 @@ export class CopiedAppends implements CopiedLog {
 
   get source(): MirrorSource | null {
     return this.replica.settings.mirror
+  }
+
+  get isLoading(): boolean {
+    return this.replica.settings.isLoading
   }
 
   get endOffset(): number {
@@ -55,28 +60,43 @@ export class CopiedAppends implements CopiedLog {
 
   /** Their leader epoch is changed in place. */
   append(batches: readonly Uint8Array[]): ErrorCode {
-    const { replica, services, log } = this
-    const { machine, directory } = replica
-    const error = this.appendRejection()
+    const { replica } = this
+    const { machine } = replica
+    const error = this.appendRejection({ isAllowed: this.source !== null })
     if (error !== ErrorCode.NONE) return error
-    if (log.held || directory.overloaded || replica.log.truncating) return ErrorCode.REQUEST_TIMED_OUT
     let next = replica.log.endOffset
     for (const batch of batches) {
       if (baseOffset(batch, 0) !== next) return ErrorCode.OFFSET_OUT_OF_RANGE
       setLeaderEpoch(batch, 0, machine.leaderEpoch)
       next = nextOffset(batch, 0)
     }
+    return this.write(batches)
+  }
+
+  load(batches: readonly Uint8Array[]): ErrorCode {
+    const { log, machine } = this.replica
+    const error = this.appendRejection({ isAllowed: this.isLoading })
+    if (error !== ErrorCode.NONE) return error
+    const { endOffset, lastEpoch } = log
+    const expected = { endOffset, lastEpoch, maxEpoch: machine.leaderEpoch, empty: log.logStart === endOffset }
+    return checkReplicatedBatches(batches, expected).problem === null ? this.write(batches) : ErrorCode.CORRUPT_MESSAGE
+  }
+
+  private write(batches: readonly Uint8Array[]): ErrorCode {
+    const { replica, services, log } = this
     if (!log.append(batches, services.world.clock.wallMs())) return ErrorCode.KAFKA_STORAGE_ERROR
     services.counters.leaderAppends++
     replica.appended(replica.log.endOffset)
     return ErrorCode.NONE
   }
 
-  private appendRejection(): ErrorCode {
+  private appendRejection({ isAllowed }: { readonly isAllowed: boolean }): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
-    if (this.source === null) return ErrorCode.POLICY_VIOLATION
-    return replica.unfit || replica.directory.obstacle !== null ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
+    if (!isAllowed) return ErrorCode.POLICY_VIOLATION
+    if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    const isBusy = this.log.held || replica.directory.overloaded || replica.log.truncating
+    return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
   }
 }

@@ -48,8 +48,8 @@ export class LeaderAppends {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
-    // This error is retriable, so clients retry until the mirror topic is promoted.
-    if (replica.settings.mirror !== null) return ErrorCode.NOT_ENOUGH_REPLICAS
+    // This error is retriable, so clients retry until the mirror topic is promoted, or the topic is restored.
+    if (replica.settings.mirror !== null || replica.settings.isLoading) return ErrorCode.NOT_ENOUGH_REPLICAS
     if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
   }
@@ -62,8 +62,11 @@ export class LeaderAppends {
     if (error !== ErrorCode.NONE) {
       services.counters.refusedAppends++
       replica.producers.refused(batch)
-      if (replica.settings.mirror === null) return services.responses.fail(callback, error)
-      const message = `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
+      const { mirror, isLoading } = replica.settings
+      if (mirror === null && !isLoading) return services.responses.fail(callback, error)
+      const message = isLoading
+        ? `topic ${replica.topic} is being restored: wait, or run "millrace restore" again if it was interrupted`
+        : `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
       return services.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
     const verdict = replica.producers.check(batch, origin)

@@ -293,6 +293,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const before = this.machine.leaderEpoch
     if (state.leaderEpoch !== before && state.leader === this.services.brokerId) this.produced.settle()
     this.step({ kind: 'metadata', state, brokers })
+    if (this.machine.role === 'leader' && this.log.lastEpoch < this.machine.leaderEpoch)
+      this.beginEpoch(this.machine.leaderEpoch)
     // Followers adopt the log start from their leader, once their logs are compared.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.ended === ErrorCode.NONE) this.moveLogStart(deletedEnd)
@@ -428,7 +430,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
     if (truncates && !this.replicated.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
-    if (beginEpoch !== null && !guardedLog.change(() => log.beginEpoch(beginEpoch))) return
+    if (beginEpoch !== null && !this.beginEpoch(beginEpoch)) return
     if (output.adoptPurge !== null) guardedLog.adoptPurge(output.adoptPurge, machine.leaderEpoch)
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
     if (failWaitersOfEpoch !== null) this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -441,6 +443,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
+  }
+
+  /** Restored batches keep their older epochs, so the leader's own begins after the last of them. */
+  private beginEpoch(epoch: number): boolean {
+    return this.settings.isLoading || this.guardedLog.change(() => this.log.beginEpoch(epoch))
   }
 
   private offsetsMoved(): void {

@@ -10,7 +10,7 @@ import {
   type Properties,
   type TopicConfig,
 } from '@millrace/settings'
-import type { ClusterImage } from '@millrace/metadata'
+import { type ClusterImage, isLoading } from '@millrace/metadata'
 import type { LogConfig } from '@millrace/storage'
 import { ThrottledReplicas } from './throttled-replicas.ts'
 
@@ -21,6 +21,8 @@ export interface TopicSettings {
   readonly logAppendTime: boolean
   /** The topic of another cluster that this one mirrors, so that clients cannot write; null for others. */
   readonly mirror: MirrorSource | null
+  /** A restore is writing its logs, so nothing else may. */
+  readonly isLoading: boolean
   /** `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`; null if there are none. */
   readonly throttledLeaders: ThrottledReplicas | null
   readonly throttledFollowers: ThrottledReplicas | null
@@ -39,13 +41,15 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
   // Earlier releases accepted other policies for internal topics, which delete state that is still in use.
   const config = INTERNAL_TOPICS.has(topic) ? { ...effective, cleanupPolicy: ['compact'] as const } : effective
   const mirror = mirrorSource(configs)
+  const loading = isLoading(image, topic)
   const compacted = config.cleanupPolicy.includes('compact')
   const { segmentBytes, segmentMs, segmentJitterMs, indexIntervalBytes, segmentIndexBytes } = config
   const { maxMessageBytes, retentionMs, retentionBytes, cleanupPolicy, fileDeleteDelayMs } = config
   const { deleteRetentionMs, minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio } = config
   return {
     config,
-    mirror,
+    mirror: loading ? null : mirror,
+    isLoading: loading,
     logAppendTime: config.messageTimestampType === 'LogAppendTime',
     throttledLeaders: ThrottledReplicas.of(configs, 'leader'),
     throttledFollowers: ThrottledReplicas.of(configs, 'follower'),
@@ -67,7 +71,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCleanableDirtyRatio,
       // A promoted mirror topic may be far larger than its source until it is compacted.
       compactsFirst: mirrorOrigin(configs) !== null,
-      ...(mirror === null ? {} : NO_CLEANUP),
+      ...(mirror === null && !loading ? {} : NO_CLEANUP),
       ...(config.remoteStorageEnable ? tieredLog(config, properties) : {}),
     },
   }

@@ -1,3 +1,4 @@
+import { ErrorCode } from '@millrace/base'
 import { NODE_LISTENER } from '@millrace/broker'
 import { restoreAttempt } from '@millrace/metadata'
 import {
@@ -34,24 +35,40 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
   ].map(({ key }) => key),
 )
 
-/** ALTER on the cluster, as for changing ACLs. Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say. */
+const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
+
+/**
+ * ALTER on the cluster, as for changing ACLs, and DESCRIBE for the list. The copy of a topic also needs READ on its old name and CREATE on the new one.
+ * Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say.
+ */
 export const restoreClusterAccess: Access<RestoreClusterRequest, RestoreClusterResponse> = ({
-  request,
+  request: { restoreId, action, topic, newName },
   permissions,
   services,
-}) =>
-  services.restores()?.knows(request.restoreId) === true || permissions.mayCluster(Operation.ALTER)
-    ? null
-    : { response: { ...CLUSTER_DENIED, fix: null, progress: '', report: new Uint8Array(0) } }
+}) => {
+  if (services.restores()?.knows(restoreId) === true) return null
+  if (!permissions.mayCluster(action === 'list' ? Operation.DESCRIBE : Operation.ALTER))
+    return { response: { ...NO_RESULT, ...CLUSTER_DENIED } }
+  if (action !== 'topic') return null
+  if (!permissions.mayTopic(Operation.READ, topic)) return topicDenied('read', topic)
+  const mayCreate = permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, newName)
+  return mayCreate ? null : topicDenied('create', newName)
+}
+
+function topicDenied(operation: string, topic: string): { response: RestoreClusterResponse } {
+  const errorMessage = `This user is not authorized to ${operation} topic ${topic.slice(0, 249)}.`
+  const fix = `Ask for an ACL that allows ${operation} on that topic.`
+  return { response: { ...NO_RESULT, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage, fix } }
+}
 
 /** Starts a restore, or returns its progress. */
 export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, services) => {
   const restores = services.restores()
   if (restores === null) throw new DecodeError('RestoreCluster is not supported without remote.log.storage.url')
-  const { restoreId, dryRun, force, allowMissing } = request
-  if (!restores.knows(restoreId)) {
+  const { restoreId, url: _url, ...options } = request
+  if (request.action !== 'list' && !restores.knows(restoreId)) {
     const principal = principalText(exchange.connection.caller.principal)
-    services.broker.world.log.info({ principal, dryRun, force, allowMissing }, 'a restore was requested')
+    services.broker.world.log.info({ principal, ...options }, 'a restore was requested')
   }
   exchange.respond(restores.follow(request))
 }

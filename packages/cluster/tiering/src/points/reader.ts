@@ -1,7 +1,7 @@
 import { IoError, LIMITS, type Steps } from '@millrace/base'
 import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
 import { batchBytes, crc32c, isGap, nextOffset, restOfGap } from '@millrace/records'
-import type { Bucket } from '../restore/bucket.ts'
+import { type Bucket, damageIn } from '../restore/bucket.ts'
 import {
   type Catalog,
   decodeCatalog,
@@ -30,6 +30,9 @@ export interface SavedBatches {
   readonly log: SavedLog
   readonly batches: Uint8Array
 }
+
+/** Learns of an extent that is skipped because it is missing or corrupt. */
+export type DamageHandler = (log: SavedLog, extent: Extent, problem: string) => void
 
 export interface StoredPoint {
   readonly header: PointHeader
@@ -101,22 +104,35 @@ export async function checkPoint(
   return [...damage]
 }
 
-/** Reads the logs from `tailOffset` to `endOffset`, interleaved and each in order. Throws `IoError` EIO or ENOENT at a damaged pack. */
+/** Reads the logs from `tailOffset` to `endOffset`, interleaved and each in order. Without `onDamage`, it throws `IoError` EIO or ENOENT at a damaged pack. */
 export async function* readLogs(
   bucket: Bucket,
-  { owner }: Pick<RestorePoint, 'owner'>,
+  { owner, onDamage }: Pick<RestorePoint, 'owner'> & { readonly onDamage?: DamageHandler | undefined },
   wanted: readonly SavedLog[],
 ): AsyncGenerator<SavedBatches, void> {
   const downloads: { readonly bytes: number; readonly result: Promise<Iterable<SavedBatches>> }[] = []
   const isBusy = (): boolean =>
     downloads.length >= MAX_DOWNLOADS || downloads.reduce((sum, { bytes }) => sum + bytes, 0) > 2 * LIMITS.packBytes
+  const skip = ({ log, extent }: Cursor, error: unknown): SavedBatches[] => {
+    if (onDamage === undefined) throw error
+    onDamage(log, extent, damageIn(error))
+    return []
+  }
   for (const [pack, cursors] of readOrder(wanted)) {
     const key = dataKey(owner, pack)
     const at = Math.min(...cursors.map(({ extent }) => extent.at))
     const bytes = Math.max(...cursors.map(({ extent }) => extent.at + extent.bytes)) - at
-    const result = bucket
-      .get(key, { at, bytes })
-      .then((span) => cursors.values().map((cursor) => verify(cursor, span.subarray(cursor.extent.at - at), key)))
+    const result = bucket.get(key, { at, bytes }).then(
+      (span) =>
+        cursors.flatMap((cursor) => {
+          try {
+            return [verify(cursor, span.subarray(cursor.extent.at - at), key)]
+          } catch (error) {
+            return skip(cursor, error)
+          }
+        }),
+      (error: unknown) => cursors.flatMap((cursor) => skip(cursor, error)),
+    )
     // The error is thrown when it is this download's turn.
     result.catch(() => undefined)
     downloads.push({ bytes, result })

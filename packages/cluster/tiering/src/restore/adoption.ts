@@ -63,6 +63,17 @@ export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adop
   }
 }
 
+/** What is wrong with the objects of exactly this head, or null. It reads no segment. */
+export async function checkTier(bucket: Bucket, partition: TieredPartition, head: TierHead): Promise<string | null> {
+  if (head.manifest === null || head.startOffset >= head.endOffset) return null
+  const known = { ...partition, head, leaderEpoch: 0 }
+  const objects = await objectsOf(bucket, known)
+  const stored = objects.find(({ name }) => name === head.manifest)
+  if (stored === undefined) return `${head.manifest} is missing`
+  return (await examine(bucket, known, { stored, sizes: new Map(objects.map(({ name, bytes }) => [name, bytes])) }))
+    .problem
+}
+
 async function objectsOf(bucket: Bucket, known: KnownPartition): Promise<readonly Stored[]> {
   const prefix = partitionFolder(known)
   return (await bucket.list({ prefix })).objects.flatMap(({ key, bytes }): Stored[] => {

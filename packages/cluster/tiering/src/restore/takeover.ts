@@ -1,6 +1,7 @@
 import { type Clock, MillraceError, type Uuid } from '@millrace/base'
 import { decodeHeartbeat, heartbeatKey, isHeartbeatKey, REMOVAL_LEASE_SHARE } from '../ownership/heartbeat.ts'
 import { claimKey, type Owner, ownerName, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
+import { listPoints } from '../points/reader.ts'
 import type { Bucket } from './bucket.ts'
 
 /** A lease can begin a third of its length after the last heartbeat. */
@@ -51,7 +52,8 @@ export class Takeover {
     // A copy of a bucket may lack the claims, and this cluster's snapshots must still sort last.
     const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
-    const counter = Math.max(last?.counter ?? 0, saved?.counter ?? 0) + 1
+    const counter =
+      Math.max(last?.counter ?? 0, saved?.counter ?? 0, (await listPoints(bucket)).at(-1)?.owner.counter ?? 0) + 1
     await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
     // A cluster whose heartbeats the store refuses is silent, but removes objects until it sees the claim.
     await bucket.sleep(REMOVAL_LEASE_SHARE * longestLeaseMs(await this.otherHeartbeats()))

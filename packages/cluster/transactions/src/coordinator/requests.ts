@@ -50,7 +50,21 @@ export interface MarkersWritten extends TransactionalProducer {
   readonly reply: Reply<null>
 }
 
-export type TransactionRequest = InitProducer | AddPartitions | VerifyPartitions | EndTransaction | MarkersWritten
+/** Ends the transaction of this producer ID, and takes the transactional id from it in all its epochs. To be repeated while the error is retriable. */
+export interface RetireProducer {
+  readonly kind: 'retireProducer'
+  readonly transactionalId: string
+  readonly producerId: number
+  readonly reply: Reply<{ readonly error: ErrorCode }>
+}
+
+export type TransactionRequest =
+  | RetireProducer
+  | InitProducer
+  | AddPartitions
+  | VerifyPartitions
+  | EndTransaction
+  | MarkersWritten
 
 /** The markers that end a transaction: one for each partition. */
 export interface TransactionMarkers extends TransactionalProducer {

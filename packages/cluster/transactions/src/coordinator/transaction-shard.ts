@@ -6,6 +6,7 @@ import type {
   EndTransaction,
   InitProducer,
   MarkersWritten,
+  RetireProducer,
   TransactionMarkers,
   TransactionRequest,
   TransactionsConfig,
@@ -122,6 +123,9 @@ class Shard implements TransactionShard {
       case 'endTransaction':
         out.answer(request.transactionalId, request.reply, this.endTransaction(request, out))
         break
+      case 'retireProducer':
+        out.answer(request.transactionalId, request.reply, { error: this.retire(request, out) })
+        break
       case 'markersWritten':
         this.markersWritten(request, out)
     }
@@ -229,6 +233,22 @@ class Shard implements TransactionShard {
       this.change(transaction, { ...change, replacedEpoch, producerEpoch }, out)
     }
     return identityOf(transaction)
+  }
+
+  /** After a restore a producer can be any number of epochs ahead of this state, so only another producer id fences it. */
+  private retire(request: RetireProducer, out: Out): ErrorCode {
+    const transaction = this.all.get(request.transactionalId)
+    if (transaction?.producerId !== request.producerId) return ErrorCode.NONE
+    if (transaction.log.status === Ongoing) this.prepare(transaction, ABORT_AND_FENCE, out)
+    if (transaction.isOpen) return ErrorCode.CONCURRENT_TRANSACTIONS
+    const producerId = this.host.takeProducerId()
+    if (producerId === null) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    this.change(
+      transaction,
+      { ...NEW_STATE, producerId, replacedEpoch: -1, timeoutMs: transaction.timeoutMs, lastUpdateMs: out.dateMs },
+      out,
+    )
+    return ErrorCode.NONE
   }
 
   // Partitions

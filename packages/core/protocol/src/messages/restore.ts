@@ -1,5 +1,18 @@
 // Millrace's own APIs. Their keys are far above Kafka's and those of other vendors.
-import { array, bool, bytes, int16, int32, message, nullableString, string, struct, uuid } from '@millrace/codec'
+import {
+  array,
+  bool,
+  bytes,
+  int16,
+  int32,
+  int64,
+  message,
+  nullableString,
+  since,
+  string,
+  struct,
+  uuid,
+} from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
@@ -7,7 +20,7 @@ import { api } from '../api.ts'
 export const RestoreClusterRequest = message({
   key: 29_000,
   name: 'RestoreClusterRequest',
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: 0,
   fields: {
     /** Random. Only the first request with this ID starts a restore. */
@@ -18,6 +31,14 @@ export const RestoreClusterRequest = message({
     allowMissing: bool,
     /** -1: no limit. */
     maxReplicationFactor: int32,
+    /** `cluster` and `topic` restore, `list` returns the restore points, and `verify` reads all of one. */
+    action: since(1, string, 'cluster'),
+    /** Selects the newest restore point that is not after this time. -1: the newest. */
+    atMs: since(1, int64, -1),
+    /** Ignores the restore points. */
+    fromSnapshot: since(1, bool, false),
+    topic: since(1, string, ''),
+    newName: since(1, string, ''),
   },
 })
 export type RestoreClusterRequest = TypeOf<typeof RestoreClusterRequest>
@@ -26,7 +47,7 @@ export type RestoreClusterRequest = TypeOf<typeof RestoreClusterRequest>
 export const RestoreClusterResponse = message({
   key: 29_000,
   name: 'RestoreClusterResponse',
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: 0,
   fields: {
     errorCode: int16,
@@ -51,7 +72,7 @@ export const RestoreMetadataRequest = message({
   flexible: 0,
   fields: {
     attempt: uuid,
-    /** `begin`, `add` or `end`. */
+    /** `begin`, `add`, `end` or `topic`. */
     step: string,
     records: bytes,
     topics: array(

@@ -8,14 +8,17 @@ import {
   type Timers,
   withDeadlines,
 } from '@millrace/base'
-import type { RestoreReport } from '@millrace/client'
+import type { RestorePoint, RestoreReport } from '@millrace/client'
 import type { Restores } from '@millrace/kafka-api'
 import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
 import { Bucket, OWNERSHIP_STATES } from '@millrace/tiering'
 import type { HealthReason } from '../http/health.ts'
-import { planRestore, type RestoreTarget } from './restore-plan.ts'
+import type { RestoreTarget } from './restore-plan.ts'
+import { planRestore, type SourceChoice } from './restore-point-plan.ts'
+import { listRestorePoints } from './restore-points.ts'
 import { reportOf } from './restore-report.ts'
 import { RestoreRun } from './restore-run.ts'
+import { RestoreWorkers } from './restore-tasks.ts'
 import { Snapshots, type TieringNode } from './snapshots.ts'
 
 const RUNNING: RestoreClusterResponse = {
@@ -25,7 +28,9 @@ const RUNNING: RestoreClusterResponse = {
   progress: '',
   report: new Uint8Array(0),
 }
-const KEPT_RESTORES = 4
+/** Both count the requests of one action. */
+const KEPT_RESTORES = 8
+const MAX_RUNNING = 4
 const MAX_MESSAGE_LENGTH = 8000
 const REQUEST_TIMEOUT_US = 60_000_000
 
@@ -39,11 +44,13 @@ interface Followed {
 export class NodeTiering implements Restores {
   private readonly node: TieringNode
   private readonly snapshots: Snapshots
+  private readonly workers: RestoreWorkers
   private readonly restores = new Map<string, Followed>()
 
   constructor(node: TieringNode) {
     this.node = node
     this.snapshots = new Snapshots(node)
+    this.workers = new RestoreWorkers(node)
   }
 
   start(): void {
@@ -51,6 +58,7 @@ export class NodeTiering implements Restores {
   }
 
   async stop(): Promise<void> {
+    this.workers.stop()
     await Promise.all([this.snapshots.stop(), ...Array.from(this.restores.values(), ({ run }) => run.cancel())])
     await new Promise<void>((resolve) => this.node.tiering.ownership.flush(resolve))
   }
@@ -67,11 +75,18 @@ export class NodeTiering implements Restores {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
       // A command that was interrupted and repeated follows the restore that it has started.
-      const running = [...this.restores.values()].find(({ result }) => result === null)
-      if (running !== undefined && optionsOf(running.request) !== optionsOf(request))
-        return failed(`A restore with other options is running: ${running.run.progress}.`, 'Wait until it has ended.')
-      this.restores.set(request.restoreId, (followed = running ?? this.begin(request)))
-      for (const id of [...this.restores.keys()].slice(0, -KEPT_RESTORES)) this.restores.delete(id)
+      const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
+      const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
+      followed = [...running].find((one) => optionsOf(one.request) === optionsOf(request))
+      if (followed === undefined && running.size >= (request.action === 'cluster' ? 1 : MAX_RUNNING))
+        return failed(
+          `A restore with other options is running: ${[...running][0]?.run.progress}.`,
+          'Wait until it has ended.',
+        )
+      this.restores.set(request.restoreId, (followed ??= this.begin(request)))
+      // A running restore keeps its first ID.
+      for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
+        if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
     }
     return followed.result ?? { ...RUNNING, progress: followed.run.progress }
   }
@@ -95,7 +110,9 @@ export class NodeTiering implements Restores {
     const followed: Followed = { run: new RestoreRun(this.node, request), request, result: null }
     followed.run.run().then(
       (report) => {
-        if (!request.dryRun) log.info({ url: report.url, topics: report.topics.length }, 'the cluster was restored')
+        const { action, dryRun, topic, newName } = request
+        if (action === 'cluster' && !dryRun) log.info({}, 'the cluster was restored')
+        if (action === 'topic' && !dryRun) log.info({ topic: newName, source: topic }, 'a topic was restored')
         followed.result = { ...RUNNING, report: Buffer.from(JSON.stringify(report)) }
       },
       (error: Error) => {
@@ -115,17 +132,25 @@ export class NodeTiering implements Restores {
 }
 
 /** A dry run without a cluster. */
-export async function previewRestore(
+export function previewRestore(
   store: ObjectStore,
   timers: Timers,
-  target: Omit<RestoreTarget, 'token'>,
+  options: Pick<RestoreTarget, 'maxReplicationFactor' | 'progress'> & SourceChoice,
 ): Promise<RestoreReport> {
+  const target = { ...options, token: null, properties: new Map(), overrides: [] }
+  return withBucket(store, timers, async (bucket) =>
+    bucket.inTurns(reportOf(await planRestore(bucket, target, options), { isDryRun: true })),
+  )
+}
+
+/** Lists the restore points without a cluster. */
+export function previewPoints(store: ObjectStore, timers: Timers): Promise<readonly RestorePoint[]> {
+  return withBucket(store, timers, listRestorePoints)
+}
+
+function withBucket<T>(store: ObjectStore, timers: Timers, read: (bucket: Bucket) => Promise<T>): Promise<T> {
   const bucket = new Bucket(withDeadlines(store, timers, REQUEST_TIMEOUT_US), { timers })
-  try {
-    return await bucket.inTurns(reportOf(await planRestore(bucket, { ...target, token: null }), { isDryRun: true }))
-  } finally {
-    bucket.close()
-  }
+  return read(bucket).finally(() => bucket.close())
 }
 
 function optionsOf(request: RestoreClusterRequest): string {

@@ -1,6 +1,6 @@
 import { countOf, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
 import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
-import { brokerConfigValue, MIRROR_SETTINGS, mirrorSource, type Properties } from '@millrace/settings'
+import { brokerConfigValue, layered, mirrorSource, type Properties } from '@millrace/settings'
 import {
   adopt,
   type Adoption,
@@ -12,12 +12,15 @@ import {
   ownerName,
   parseObjectKey,
   parseTopicFolder,
+  type RestorePoint,
+  type SavedLog,
   SNAPSHOTS_FOLDER,
   type TieredTopic,
   topicFolder,
   TOPICS_FOLDER,
   withoutObjects,
 } from '@millrace/tiering'
+import { changedDefaults, pinnedSettings, withoutMirroring } from './restore-settings.ts'
 import { topicDefault } from './saved-state.ts'
 
 /** The cluster that is to be restored. */
@@ -26,19 +29,30 @@ export interface RestoreTarget {
   readonly token: Uuid | null
   /** They include its cluster-wide settings. */
   readonly properties: Properties
+  /** The dynamic settings of its single brokers. */
+  readonly overrides: readonly Properties[]
   readonly maxReplicationFactor: number
   readonly progress: (text: string) => void
+}
+
+export interface PlannedPartition extends Adoption {
+  /** Absent unless a restore point covers the partition. */
+  readonly log?: SavedLog
 }
 
 export interface PlannedTopic extends TieredTopic {
   readonly replicationFactor: number
   readonly settings: Properties
-  readonly partitions: readonly Adoption[]
+  readonly partitions: readonly PlannedPartition[]
 }
 
 /** What a restore will create. Making it changes nothing. */
 export interface RestorePlan {
   readonly url: string
+  /** Null for a restore from the snapshot. Otherwise `snapshot` has the metadata of this point. */
+  readonly point: RestorePoint | null
+  /** How many owners of the bucket have followed the one that is restored, including this cluster. */
+  readonly laterOwners: number
   readonly snapshot: ClusterSnapshot
   readonly lastSeenMs: number | null
   readonly topics: readonly PlannedTopic[]
@@ -61,9 +75,8 @@ export const CLOCK_SKEW_MS = 60_000
 const BATCH_OVERHEAD_BYTES = 128
 
 /** Combines the newest snapshot with the manifests, which may be newer. */
-export async function planRestore(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
+export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
-  await checkOneHistory(bucket)
   const { token } = target
   // An interrupted attempt may have written a snapshot, which no longer shows damage or lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
@@ -78,7 +91,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget): Promis
   const snapshot = newest.snapshot ?? { ...NOTHING_SAVED, image: createImage() }
   const notes: string[] = []
   const found = current(await findTopics(bucket, { snapshot, folders, target }), snapshot, notes)
-  const topics = found.map((topic) => planTopic(topic, { snapshot, target, notes }))
+  const defaults = lostDefaults(snapshot, target)
+  const topics = found.map((topic) => planTopic(topic, { snapshot, target, defaults, notes }))
   const damage = [
     ...newest.damage,
     ...(newest.snapshot === null
@@ -89,7 +103,7 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget): Promis
     ),
   ]
   const lastSeenMs = await bucket.lastSeenMs(snapshot.image.tierOwner)
-  return { url: bucket.url, snapshot, lastSeenMs, topics, damage, notes }
+  return { url: bucket.url, point: null, laterOwners: 1, snapshot, lastSeenMs, topics, damage, notes }
 }
 
 /** Rejects if the newest snapshots are those of several clusters. With equal counters, neither continues the other, and their order is random. */
@@ -174,9 +188,19 @@ function current(
   return [...byName.values()].toSorted((one, other) => (one.topic < other.topic ? -1 : 1))
 }
 
+/** The lost cluster's defaults that the target will not apply, although it gets that cluster's cluster-wide settings. */
+export function lostDefaults(saved: Pick<ClusterSnapshot, 'image' | 'retention'>, target: RestoreTarget): Properties {
+  return changedDefaults(
+    saved,
+    layered(saved.image.configs({ kind: 'broker', name: '' }), target.properties),
+    target.overrides,
+  )
+}
+
 interface Planning {
   readonly snapshot: ClusterSnapshot
   readonly target: RestoreTarget
+  readonly defaults: Properties
   readonly notes: string[]
 }
 
@@ -215,10 +239,6 @@ function writableSchemas(settings: Properties, { notes }: Planning): Properties 
   return withoutMirroring(settings)
 }
 
-function withoutMirroring(settings: Properties): Properties {
-  return new Map([...settings].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
-}
-
 /** A schema may have been written with compression or under a higher limit, and nobody can change a setting during a restore. */
 function withRoomForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
   const name = 'max.message.bytes'
@@ -233,20 +253,11 @@ function withRoomForSchemas(settings: Properties, { snapshot, target, notes }: P
 function settingsOf(
   { topic, partitions }: FoundTopic,
   known: TopicImage | undefined,
-  { snapshot, target, notes }: Planning,
+  { snapshot, defaults, notes }: Planning,
 ): Properties {
-  const { image, retention } = snapshot
+  const { image } = snapshot
   const own: Properties = known === undefined ? new Map() : image.configs({ kind: 'topic', name: topic })
-  if (known !== undefined && isTiered(image, topic)) {
-    const pinned = Object.entries(retention).filter(
-      ([name, value]) => !own.has(name) && topicDefault(name, image, target.properties) !== value,
-    )
-    if (pinned.length > 0)
-      notes.push(
-        `${topic} gets ${pinned.map((pair) => pair.join('=')).join(', ')}, because this cluster has another default than the lost one.`,
-      )
-    return new Map([...own, ...pinned])
-  }
+  if (known !== undefined && isTiered(image, topic)) return pinnedSettings(snapshot, topic, { defaults, notes })
   if (partitions.every(({ head }) => (head?.manifest ?? null) === null)) return own
   notes.push(
     `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,

@@ -12,13 +12,13 @@ export interface RestoredOffset extends SavedGroupOffset {
   readonly saved: number
 }
 
-/** The offsets of restored partitions. Above the end, a consumer would reset its position or skip new records. */
+/** The offsets of the partitions that no restore point covers. Above the end, a consumer would reset its position or skip new records. */
 export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly RestoredOffset[] {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
   return snapshot.offsets.flatMap((row) => {
     const topic = byId.get(row.topicId)
     const adoption = topic?.partitions[row.partition]
-    if (topic === undefined || adoption === undefined) return []
+    if (topic === undefined || adoption === undefined || adoption.log !== undefined) return []
     return [{ ...row, topic: topic.topic, saved: row.offset, offset: Math.min(row.offset, endOf(adoption.head)) }]
   })
 }
@@ -28,29 +28,33 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
   const { image } = snapshot
   const ends = yield* grouped(snapshot.ends, partitionKey)
   const offsets = restoredOffsets(plan)
+  const damaged = new Set(damage.map((text) => text.split(':')[0]))
   const describe = ({ topic, topicId, replicationFactor, settings, partitions }: PlannedTopic): RestoredTopic => ({
     name: topic,
     topicId,
+    isInPoint: partitions.some(({ log }) => log !== undefined),
     isTiered: parseBoolean(settings.get('remote.storage.enable') ?? 'false'),
     replicationFactor,
-    bytes: partitions.reduce((sum, { head }) => sum + (head?.bytes ?? 0), 0),
-    partitions: partitions.map(({ head, lastSegment, damage: problems }, partition): RestoredPartition => {
+    bytes: partitions.reduce((sum, { head, log }) => sum + (log?.bytes ?? 0) + (head?.bytes ?? 0), 0),
+    partitions: partitions.map(({ head, lastSegment, log }, partition): RestoredPartition => {
       const [seen] = ends.get(partitionKey({ topicId, partition })) ?? []
       const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}
+      const endOffset = log?.endOffset ?? endOf(head)
       return {
         partition,
-        startOffset: head?.startOffset ?? 0,
-        endOffset: endOf(head),
-        missing: Math.max(0, (seen?.offset ?? 0) - endOf(head)),
-        countedAt: seen?.readMs ?? null,
+        startOffset: log?.startOffset ?? head?.startOffset ?? 0,
+        endOffset,
+        missing: Math.max(0, (seen?.offset ?? 0) - endOffset),
+        countedAt: log === undefined ? (seen?.readMs ?? null) : Math.max(seen?.readMs ?? 0, snapshot.takenMs),
         lastTimestamp: maxTimestamp < 0 || maxTimestamp > uploadedMs + CLOCK_SKEW_MS ? null : maxTimestamp,
-        isDamaged: problems.length > 0,
+        isDamaged: damaged.has(`${topic}-${partition}`),
       }
     }),
   })
   return {
     url,
     isDryRun,
+    pointAt: plan.point?.takenMs ?? null,
     lastSeenAt: plan.lastSeenMs === null ? null : Math.max(plan.lastSeenMs, snapshot.takenMs),
     snapshotAt: snapshot.takenMs || null,
     groupsAt: snapshot.groupsMs || null,
@@ -59,7 +63,7 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
       acls: [...image.acls].length,
       users: image.scramUsers.size,
       quotas: image.quotas.size,
-      groups: new Set(offsets.map(({ group }) => group)).size,
+      groups: new Set((plan.point === null ? offsets : snapshot.offsets).map(({ group }) => group)).size,
       schemaRecords: snapshot.schemas.length,
     },
     topics: plan.topics.filter(({ topic }) => !isInternalTopic(topic) && topic !== SCHEMAS_TOPIC).map(describe),

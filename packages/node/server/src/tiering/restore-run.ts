@@ -6,22 +6,29 @@ import {
   randomUuid,
   SCHEMAS_TOPIC,
   type Uuid,
+  ZERO_UUID,
 } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { type Client, KafkaError, type RestoreReport } from '@millrace/client'
 import {
-  isCordoned,
+  clusterSource,
+  clusterSourceRecord,
   restoreAttempt,
   restoredClusterRecords,
   restoreObstacle,
   type RestoreStep,
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
-import { brokerConfigValue, layered, storageLocation } from '@millrace/settings'
-import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
-import { checkOneHistory, planRestore, type RestorePlan } from './restore-plan.ts'
+import { brokerConfigValue, mirrorSource, storageLocation } from '@millrace/settings'
+import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
+import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
+import { planRestore } from './restore-point-plan.ts'
+import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
 import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
+import { brokerOverrides, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { sendStep, topicSteps } from './restore-steps.ts'
+import { type RestoreContext, runTask } from './restore-tasks.ts'
+import { restoreTopic } from './restore-topic.ts'
 import { inChunks, readState } from './saved-state.ts'
 import { type TieringNode, writeSnapshot } from './snapshots.ts'
 
@@ -30,7 +37,7 @@ const RECORDS_PER_STEP = 500
 const MEMBERS_LEAVE_SECONDS = 120
 const HAS_MEMBERS: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NON_EMPTY_GROUP])
 
-/** One attempt to restore this broker's cluster from its bucket. It continues what earlier attempts have done. */
+/** One attempt of a `RestoreCluster` request. A restore continues what earlier attempts have done. */
 export class RestoreRun {
   progress = 'checking the cluster'
   private readonly node: TieringNode
@@ -38,6 +45,7 @@ export class RestoreRun {
   private readonly request: RestoreClusterRequest
   private readonly bucket: Bucket
   private readonly attempt: Uuid
+  private readonly context: RestoreContext
   private client: Client | null = null
 
   constructor(node: TieringNode, request: RestoreClusterRequest) {
@@ -46,13 +54,20 @@ export class RestoreRun {
     this.request = request
     this.bucket = new Bucket(node.tiering.unguardedStore, this.broker.world)
     this.attempt = randomUuid(this.broker.world.random)
+    this.context = { node, bucket: this.bucket, attempt: this.attempt, progress: (text) => (this.progress = text) }
   }
 
-  async run(): Promise<RestoreReport> {
+  /** Resolves with the result of the action, which the client gets as JSON. */
+  async run(): Promise<object> {
+    const { request, context } = this
     try {
-      this.checkLocation()
+      if (request.action === 'cluster' || request.url !== '') this.checkLocation()
+      if (request.action === 'list') return await listRestorePoints(this.bucket)
+      if (request.action === 'verify') return await verifyPoint(context, request.atMs)
+      if (request.action === 'topic') return await restoreTopic(context, request)
+      if (request.action !== 'cluster') throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
       this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
-      return await (this.request.dryRun ? this.rehearse(this.client) : this.restore(this.client))
+      return await (request.dryRun ? this.rehearse(this.client) : this.restore(this.client))
     } finally {
       await this.cancel()
     }
@@ -67,7 +82,7 @@ export class RestoreRun {
   private async rehearse(client: Client): Promise<RestoreReport> {
     const isOwner = this.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
-    const refusals = isOwner ? [] : [await this.notEmpty(client), this.tooFewBrokers(plan)]
+    const refusals = isOwner ? [] : [await this.notEmpty(client), tooFewBrokers(this.broker.image, plan.topics)]
     const notes = [...refusals.flatMap((one) => (one === null ? [] : [`${one.message} ${one.fix}`])), ...plan.notes]
     return this.bucket.inTurns(reportOf({ ...plan, notes }, { isDryRun: true }))
   }
@@ -77,9 +92,10 @@ export class RestoreRun {
     const takeover = await this.takeOver(client)
     // Only now has the bucket stopped changing.
     const planned = await this.plan(broker.image.tierOwner)
-    refuse(this.damaged(planned))
-    const plan = await this.restoreMetadata(planned)
-    await this.restoreSchemas(client, plan)
+    refuse(await this.damaged(planned))
+    let plan = await this.restoreMetadata(planned)
+    if (plan.point === null) await this.restoreSchemas(client, plan)
+    else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)
     await this.restoreGroups(client, offsets)
     // Before any client writes, the bucket must know the new leader epochs and producer IDs, or another restore would use them again.
@@ -101,7 +117,7 @@ export class RestoreRun {
     refuse(await this.notEmpty(client))
     const token = image.tierOwner as Uuid
     const plan = await this.plan(token)
-    refuse(this.tooFewBrokers(plan))
+    refuse(tooFewBrokers(image, plan.topics))
     const takeover = new Takeover({
       bucket: this.bucket,
       clock: world.clock,
@@ -111,7 +127,7 @@ export class RestoreRun {
     // A cluster that still runs replaces manifests, which can look like damage.
     if (!this.request.force) {
       await takeover.checkAbandoned()
-      refuse(this.damaged(plan))
+      refuse(await this.damaged(plan))
     }
     refuse(await this.notEmpty(client))
     await this.send({ step: 'begin' })
@@ -123,8 +139,13 @@ export class RestoreRun {
   private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
     const { image, world } = this.broker
     this.progress = 'restoring settings, users and ACLs'
+    if (plan.point !== null && clusterSource(image) === null)
+      await this.send({ records: [clusterSourceRecord({ point: plan.point.key, isLoaded: false })] })
     for (const records of inChunks(
-      restoredClusterRecords(plan.snapshot.image, image, world.clock.wallMs()),
+      restoredClusterRecords(plan.snapshot.image, image, {
+        nowMs: world.clock.wallMs(),
+        laterOwners: plan.laterOwners,
+      }),
       RECORDS_PER_STEP,
     ))
       await this.send({ records })
@@ -142,6 +163,30 @@ export class RestoreRun {
       return { ...topic, partitions, replicationFactor: created[0]?.replicas.length ?? 0 }
     })
     return { ...plan, topics }
+  }
+
+  /** Returns the plan with the groups and schemas that the logs have brought back. */
+  private async restoreLogs(client: Client, plan: RestorePlan, point: RestorePoint): Promise<RestorePlan> {
+    const { broker, bucket, context } = this
+    const { allowMissing } = this.request
+    const task = { point: point.key, sourceId: ZERO_UUID, targetId: ZERO_UUID, allowMissing }
+    const skipped = await runTask(context, point, { ...task, kind: 'load' })
+    await this.send({ records: [clusterSourceRecord({ point: point.key, isLoaded: true })] })
+    await runTask(context, point, { ...task, kind: 'fence' })
+    if (allowMissing) await this.abortHanging(client, plan)
+    this.progress = 'reading the restored groups'
+    const { offsets, schemas, groupsMs } = await readState({ broker, bucket, client }, NOTHING_SAVED)
+    if (groupsMs === 0) throw new MillraceError('UNREACHABLE', 'Some group coordinators are not available.')
+    return { ...plan, damage: [...plan.damage, ...skipped], snapshot: { ...plan.snapshot, offsets, schemas } }
+  }
+
+  /** A transaction whose marker was in a missing object would block its consumers forever. Mirror topics get theirs from the source. */
+  private async abortHanging({ admin: { transactions } }: Client, { topics }: RestorePlan): Promise<void> {
+    this.progress = 'aborting the transactions that have lost their markers'
+    const all = topics
+      .filter(({ settings }) => mirrorSource(settings) === null)
+      .flatMap(({ topic, partitions }) => partitions.map((_, partition) => ({ topic, partition })))
+    for (const chunk of inChunks(all, RECORDS_PER_STEP)) await transactions.abort(await transactions.openIn(chunk))
   }
 
   private async restoreSchemas(client: Client, { snapshot: { schemas, image } }: RestorePlan): Promise<void> {
@@ -182,14 +227,19 @@ export class RestoreRun {
   }
 
   private plan(token: Uuid | null): Promise<RestorePlan> {
-    const { maxReplicationFactor: max } = this.request
-    const { image, config } = this.broker
-    return planRestore(this.bucket, {
+    const { maxReplicationFactor: max, atMs, fromSnapshot } = this.request
+    const { image } = this.broker
+    const target = {
       token,
-      properties: layered(image.configs({ kind: 'broker', name: '' }), config.properties),
+      properties: clusterProperties(this.broker),
+      overrides: brokerOverrides(image),
       maxReplicationFactor: max < 1 ? Infinity : max,
-      progress: (text) => (this.progress = text),
-    })
+      progress: this.context.progress,
+    }
+    const begun = clusterSource(image)?.point
+    const hasTopics = [...image.topics.values()].some(({ name }) => !isInternalTopic(name) && name !== SCHEMAS_TOPIC)
+    const continuesSnapshot = restoreAttempt(image) !== null && begun === undefined && hasTopics
+    return planRestore(this.bucket, target, { atMs, begun, fromSnapshot: fromSnapshot || continuesSnapshot })
   }
 
   private async send(step: Partial<RestoreStep>): Promise<void> {
@@ -234,30 +284,17 @@ export class RestoreRun {
     )
   }
 
-  private tooFewBrokers({ topics }: RestorePlan): MillraceError | null {
-    const { image } = this.broker
-    const brokers = [...image.brokers.keys()].filter((id) => !isCordoned(image, id)).length
-    const cordoned = image.brokers.size - brokers
-    const tooWide = topics.filter(({ replicationFactor }) => replicationFactor > brokers)
-    const named = tooWide.find(({ topic }) => !isInternalTopic(topic)) ?? tooWide[0]
-    if (named === undefined) return null
-    return refusal(
-      `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${countOf(brokers, 'broker')}${cordoned > 0 ? ` besides ${cordoned} cordoned` : ''}.`,
-      `${cordoned > 0 ? 'Uncordon' : 'Start'} more brokers, or add --max-replication-factor ${brokers}.`,
-    )
-  }
-
-  private damaged({ damage }: RestorePlan): MillraceError | null {
+  private async damaged({ damage, point }: RestorePlan): Promise<MillraceError | null> {
     if (damage.length === 0 || this.request.allowMissing) return null
+    if (point !== null) {
+      const { message, fix } = await damagedPoint(this.context, point, damage)
+      return refusal(message, `${fix} --dry-run lists all the damage, and --allow-missing restores the rest.`)
+    }
     return refusal(
       ['Objects in the bucket are missing or corrupt:', ...damage.slice(0, 10)].join('\n  '),
       '--dry-run lists all of them. Recover them from older object versions, or add --allow-missing to restore the rest.',
     )
   }
-}
-
-function refusal(message: string, fix: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', message, { fix })
 }
 
 function refuse(error: MillraceError | null): void {

@@ -2,11 +2,11 @@ import { ErrorCode, errorName, MillraceError } from '@millrace/base'
 import type { ControllerLink } from '@millrace/broker'
 import { decode, encodeToBytes } from '@millrace/codec'
 import {
-  type ClusterImage,
   configRecord,
   encodeBatch,
   holdsOf,
   holdsRecord,
+  logStartRecord,
   type MetadataRecord,
   type RestoredTopic,
   type RestoreStep,
@@ -40,16 +40,20 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
     }
     const { errorCode, errorMessage } = decode(response, 0, answer)
     if (errorCode === ErrorCode.NONE) return
-    throw new MillraceError('REQUEST_REFUSED', `This cluster cannot be restored: ${errorMessage}.`)
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `This ${step.step === 'topic' ? 'topic' : 'cluster'} cannot be restored: ${errorMessage}.`,
+    )
   }
 }
 
 /** The topics of each step. A topic is never divided, so its partitions never exist without their heads. */
-export function* topicSteps({ topics, snapshot }: RestorePlan): Iterable<readonly RestoredTopic[]> {
+export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[]> {
+  const { topics } = plan
   let step: RestoredTopic[] = []
   let partitions = 0
   for (const [at, topic] of topics.entries()) {
-    step.push(restoredTopic(topic, snapshot.image))
+    step.push(restoredTopic(topic, plan))
     partitions += topic.partitions.length
     if (partitions < PARTITIONS_PER_STEP && at < topics.length - 1) continue
     yield step
@@ -60,14 +64,17 @@ export function* topicSteps({ topics, snapshot }: RestorePlan): Iterable<readonl
 
 function restoredTopic(
   { topic: name, topicId, replicationFactor, settings, partitions }: PlannedTopic,
-  lost: ClusterImage,
+  { snapshot: { image: lost }, laterOwners }: RestorePlan,
 ): RestoredTopic {
-  const leaderEpoch = partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + RESTORE_GAP
+  const leaderEpoch =
+    partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + laterOwners * RESTORE_GAP
   const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
     configRecord({ kind: 'topic', name }, key, value),
   )
-  for (const [partition, { head, unlisted }] of partitions.entries()) {
+  for (const [partition, { head, unlisted, log }] of partitions.entries()) {
     if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    else if (log !== undefined && log.startOffset > 0)
+      records.push(logStartRecord({ topicId, partition, offset: log.startOffset }))
     const holds = [...holdsOf(lost, topicId, partition)]
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))

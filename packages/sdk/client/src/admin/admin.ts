@@ -36,7 +36,17 @@ import {
   type RecordDeletion,
   writeBatch,
 } from './records.ts'
-import { RESTORE, restoreCluster, type RestoreOptions, type RestoreReport } from './restore.ts'
+import { RESTORE, runRestore } from './restore.ts'
+import type {
+  BackupVerification,
+  BucketOptions,
+  RestoreOptions,
+  RestorePoint,
+  RestorePointOptions,
+  RestoreReport,
+  RestoreTopicOptions,
+  TopicRestoreReport,
+} from './restore.ts'
 import { ScramAdmin } from './scram.ts'
 import { ShareGroupAdmin } from './share-groups.ts'
 import { deleteTopics } from './topic-deletion.ts'
@@ -326,8 +336,26 @@ export class Admin {
    * if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the restore is refused or fails; it can then be repeated.
    */
   async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
-    check('admin.restoreCluster', RESTORE, { url, options })
-    return this.calls.run(options, (call) => restoreCluster(call, url, options))
+    check('admin.restoreCluster', RESTORE.cluster, { url, options })
+    return this.calls.run(options, (call) => runRestore(call, 'cluster', { ...options, url }))
+  }
+
+  /** Creates a topic with the committed records that `topic` has in the newest restore point with that name. An interrupted call can be repeated. */
+  async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
+    check('admin.restoreTopic', RESTORE.topic, { topic, options })
+    return this.calls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
+  }
+
+  /** The restore points in the cluster's bucket, the oldest first. */
+  async listRestorePoints(options: BucketOptions = {}): Promise<readonly RestorePoint[]> {
+    check('admin.listRestorePoints', RESTORE.list, { options })
+    return this.calls.run(options, (call) => runRestore(call, 'list', options))
+  }
+
+  /** Has a broker download everything that a restore point refers to, and verify its checksums. */
+  async verifyBackup(options: RestorePointOptions = {}): Promise<BackupVerification> {
+    check('admin.verifyBackup', RESTORE.verify, { options })
+    return this.calls.run(options, (call) => runRestore(call, 'verify', options))
   }
 
   /** Closes the connections. Later calls fail. */

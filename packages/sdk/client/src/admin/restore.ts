@@ -8,18 +8,74 @@ import { callback } from '../options.ts'
 
 const { flag, objectOf, optional, text, wholeFrom } = argument
 
+/** Options of the calls that read a restore point. */
+export interface RestorePointOptions extends CallOptions {
+  /** Uses the newest restore point that is not after this time, in milliseconds since the Unix epoch. Default: the newest. */
+  readonly at?: number | Date
+  /** Called whenever the work has advanced. */
+  readonly onProgress?: (progress: string) => void
+}
+
+/** Options of the calls that need no URL. */
+export interface BucketOptions extends CallOptions {
+  /** The call is refused if the cluster has another `remote.log.storage.url`. */
+  readonly url?: string
+}
+
 /** Options of `admin.restoreCluster`. */
-export interface RestoreOptions extends CallOptions {
+export interface RestoreOptions extends RestorePointOptions {
   /** Only reports what a restore would do. */
   readonly dryRun?: boolean
+  /** Ignores the restore points, and restores the newest metadata snapshot with all uploaded segments of tiered topics. */
+  readonly fromSnapshot?: boolean
   /** Takes the bucket from a cluster that is still running. */
   readonly force?: boolean
   /** Restores the rest if objects in the bucket are missing or corrupt. */
   readonly allowMissing?: boolean
   /** Lowers the replication factor of topics that have a higher one. */
   readonly maxReplicationFactor?: number
-  /** Called whenever the restore has advanced. */
-  readonly onProgress?: (progress: string) => void
+}
+
+/** Options of `admin.restoreTopic`. */
+export interface RestoreTopicOptions
+  extends RestorePointOptions, BucketOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
+  /** The name of the new topic, which must not exist. Default: the old name. */
+  readonly as?: string
+}
+
+/** The state of the whole cluster at one time, in its bucket. */
+export interface RestorePoint {
+  /** In milliseconds since the Unix epoch. */
+  readonly takenAt: number
+  /** Which owner of the bucket took it: 1 is the first cluster, and each restore makes the next one. */
+  readonly owner: number
+  /** The object in the bucket that describes the point. */
+  readonly key: string
+}
+
+/** The result of `admin.restoreTopic`. */
+export interface TopicRestoreReport {
+  readonly isDryRun: boolean
+  readonly pointAt: number
+  /** The topic in the restore point. */
+  readonly source: { readonly name: string; readonly topicId: string }
+  readonly name: string
+  readonly replicationFactor: number
+  readonly bytes: number
+  readonly partitions: readonly Pick<RestoredPartition, 'partition' | 'startOffset' | 'endOffset'>[]
+  readonly notes: readonly string[]
+}
+
+/** The result of `admin.verifyBackup`. */
+export interface BackupVerification {
+  readonly pointAt: number
+  readonly partitions: number
+  /** The size of the record batches that were read. */
+  readonly bytes: number
+  /** The topics whose records are not in the restore point. */
+  readonly excludedTopics: readonly string[]
+  /** Missing and corrupt objects. The point is intact if there are none. */
+  readonly damage: readonly string[]
 }
 
 /** What a partition has after a restore, and what it lacks. Times are in milliseconds since the Unix epoch. */
@@ -38,10 +94,12 @@ export interface RestoredPartition {
   readonly isDamaged: boolean
 }
 
-/** A restored topic. Without `isTiered` it is empty. */
+/** A restored topic. Without `isInPoint` and `isTiered` it is empty. */
 export interface RestoredTopic {
   readonly name: string
   readonly topicId: string
+  /** Whether its records come from the restore point. */
+  readonly isInPoint: boolean
   readonly isTiered: boolean
   readonly replicationFactor: number
   readonly bytes: number
@@ -61,6 +119,8 @@ export interface LoweredOffset {
 export interface RestoreReport {
   readonly url: string
   readonly isDryRun: boolean
+  /** When the restore point was taken. Null for a restore from a snapshot. */
+  readonly pointAt: number | null
   /** The last heartbeat of the lost cluster. */
   readonly lastSeenAt: number | null
   /** When topics, settings, ACLs, users and quotas were saved. */
@@ -78,32 +138,72 @@ export interface RestoreReport {
   readonly notes: readonly string[]
 }
 
-export const RESTORE = argumentsOf({
-  url: text,
-  options: optional(
-    objectOf<RestoreOptions>(OPTIONS, {
-      ...limits,
-      dryRun: optional(flag),
-      force: optional(flag),
-      allowMissing: optional(flag),
-      maxReplicationFactor: optional(wholeFrom(1)),
-      onProgress: optional(callback),
-    }),
-  ),
-})
+const time = {
+  expected: 'a Date, or milliseconds since the Unix epoch',
+  fits: (value: unknown): boolean => {
+    const ms = value instanceof Date ? value.getTime() : value
+    return typeof ms === 'number' && ms >= 0 && ms <= Number.MAX_SAFE_INTEGER
+  },
+}
+const point = { ...limits, at: optional(time), onProgress: optional(callback) }
+const bucket = { ...limits, url: optional(text) }
+const restore = { ...point, dryRun: optional(flag), maxReplicationFactor: optional(wholeFrom(1)) }
+const overrides = { force: optional(flag), allowMissing: optional(flag), fromSnapshot: optional(flag) }
+
+export const RESTORE = {
+  cluster: argumentsOf({
+    url: text,
+    options: optional(objectOf<RestoreOptions>(OPTIONS, { ...restore, ...overrides })),
+  }),
+  topic: argumentsOf({
+    topic: text,
+    options: optional(objectOf<RestoreTopicOptions>(OPTIONS, { ...restore, ...bucket, as: optional(text) })),
+  }),
+  list: argumentsOf({ options: optional(objectOf<BucketOptions>(OPTIONS, bucket)) }),
+  verify: argumentsOf({ options: optional(objectOf<RestorePointOptions>(OPTIONS, point)) }),
+}
+
+interface Results {
+  readonly cluster: RestoreReport
+  readonly topic: TopicRestoreReport
+  readonly list: readonly RestorePoint[]
+  readonly verify: BackupVerification
+}
 
 const POLL_MS = 100
 
-export async function restoreCluster(call: AdminCall, url: string, options: RestoreOptions): Promise<RestoreReport> {
-  const { dryRun = false, force = false, allowMissing = false, maxReplicationFactor = -1, onProgress } = options
+/** Starts the action in a broker, and follows it to its end. */
+export async function runRestore<Action extends keyof Results>(
+  call: AdminCall,
+  action: Action,
+  options: RestoreOptions & RestoreTopicOptions & { readonly topic?: string },
+): Promise<Results[Action]> {
+  const {
+    dryRun = false,
+    force = false,
+    allowMissing = false,
+    fromSnapshot = false,
+    maxReplicationFactor = -1,
+  } = options
+  const { url = '', at = -1, topic = '', as: newName = topic, onProgress } = options
   const { cluster } = call
-  const request = { restoreId: cluster.world.uuid(), url, dryRun, force, allowMissing, maxReplicationFactor }
+  const source = { url, atMs: Math.floor(Number(at)), fromSnapshot, topic }
+  const request = {
+    restoreId: cluster.world.uuid(),
+    action,
+    ...source,
+    newName,
+    dryRun,
+    force,
+    allowMissing,
+    maxReplicationFactor,
+  }
   const { brokers } = await call.retrying('restore', () => describeCluster(call))
   // Only the broker that runs a restore knows its progress.
   const broker = Math.min(...brokers.map(({ id }) => id))
   for (let shown = ''; ;) {
     const { progress, report } = await call.retrying('restore', () => follow(call, broker, request))
-    if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as RestoreReport
+    if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as Results[Action]
     if (progress !== shown) onProgress?.((shown = progress))
     await new Promise<void>((resolve) => cluster.world.after(POLL_MS, resolve))
   }

@@ -14,7 +14,7 @@ export interface CoordinatedReplica {
     readonly leaderEpoch: number
     readonly highWatermark: number
   }
-  readonly settings: { readonly config: { readonly maxMessageBytes: number } }
+  readonly settings: { readonly config: { readonly maxMessageBytes: number }; readonly isLoading?: boolean }
   /** Why the replica cannot be used; NONE when it can. */
   readonly outOfService: ErrorCode
   /** Why an append would be rejected now; NONE when it would be accepted. */

@@ -88,7 +88,8 @@ export class Coordinator<Request, Machine extends CoordinatorMachine<Request>> i
   replicaChanged(replica: CoordinatedReplica): void {
     if (replica.topic !== this.kind.topic.name) return
     const { machine, partition } = replica
-    const isLeader = machine.role === 'leader' && replica.outOfService === ErrorCode.NONE
+    const isLeader =
+      machine.role === 'leader' && replica.outOfService === ErrorCode.NONE && replica.settings.isLoading !== true
     const before = this.byPartition.get(partition)
     if (before?.replica === replica && isLeader && before.leaderEpoch === machine.leaderEpoch) return
     // After the topic was recreated, the old replica may be closed when the new one already has a shard, which must stay.

@@ -1,0 +1,98 @@
+// The copy of a single topic has only committed records, without producers. Those may still run, and their old sequence numbers would make new batches look like duplicates.
+import { firstIndex, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { type AbortedRange, decodeTransactionRecord, TransactionStatus } from '@millrace/broker'
+import {
+  baseOffset,
+  clearProducer,
+  encodeGap,
+  isControl,
+  isTransactional,
+  lastOffset,
+  producerId,
+  readControl,
+  readRecords,
+  recordCount,
+  setLeaderEpoch,
+  splitBatches,
+} from '@millrace/records'
+import type { RestorePoint, SavedLog } from '@millrace/tiering'
+
+/** The leader epoch of all copied batches. */
+export const COPY_EPOCH = 0
+
+export type ReadLogs = (
+  logs: readonly SavedLog[],
+) => AsyncIterable<{ readonly log: SavedLog; readonly batches: Uint8Array }>
+
+/** Returns a function that turns saved batches into those of the copy. Markers and aborted records become gaps, so offsets stay. */
+export function committedOnly(aborted: readonly AbortedRange[]): (batch: Uint8Array) => Uint8Array {
+  const byProducer = Map.groupBy(aborted, (range) => range.producerId)
+  return (batch) => {
+    const offset = baseOffset(batch, 0)
+    const ranges = (isTransactional(batch, 0) && byProducer.get(producerId(batch, 0))) || []
+    const range = ranges[firstIndex(ranges.length, (at) => (ranges[at] as AbortedRange).lastOffset >= offset)]
+    if (isControl(batch, 0) || (range !== undefined && range.firstOffset <= offset))
+      return encodeGap({ baseOffset: offset, lastOffset: lastOffset(batch, 0), leaderEpoch: COPY_EPOCH })
+    const copy = new Uint8Array(batch)
+    setLeaderEpoch(copy, 0, COPY_EPOCH)
+    clearProducer(copy, 0)
+    return copy
+  }
+}
+
+/** The transactions in the packs of these logs that were aborted, or not yet decided at the point. */
+export async function findUncommitted(
+  point: RestorePoint,
+  logs: readonly SavedLog[],
+  read: ReadLogs,
+): Promise<ReadonlyMap<SavedLog, readonly AbortedRange[]>> {
+  const scans = new Map(logs.map((log) => [log, new TransactionScan()]))
+  for await (const { log, batches } of read(logs)) for (const batch of splitBatches(batches)) scans.get(log)?.add(batch)
+  const committing = [...scans.values()].some((scan) => scan.hasOpen)
+    ? await committingProducers(point, read)
+    : new Set<number>()
+  return new Map(Array.from(scans, ([log, scan]) => [log, scan.uncommitted(committing)]))
+}
+
+/** The producers whose commit was decided. Some of their partitions may have its marker, and others not. */
+async function committingProducers({ image, logs }: RestorePoint, read: ReadLogs): Promise<ReadonlySet<number>> {
+  const stateId = image.topicByName(TRANSACTION_STATE_TOPIC)?.id
+  const committing = new Map<string, number>()
+  for await (const { batches } of read(logs.filter(({ topicId }) => topicId === stateId)))
+    for (const { key, value } of splitBatches(batches).flatMap((batch) => [...readRecords(batch, 0)])) {
+      const record = key && decodeTransactionRecord(key, value)
+      if (record?.state?.status === TransactionStatus.PrepareCommit)
+        committing.set(record.transactionalId, record.state.producerId)
+      else if (record !== null) committing.delete(record.transactionalId)
+    }
+  return new Set(committing.values())
+}
+
+/** Follows the transactions of one log. */
+class TransactionScan {
+  /** The first offset, by producer ID. */
+  private readonly open = new Map<number, number>()
+  private readonly aborted: AbortedRange[] = []
+
+  get hasOpen(): boolean {
+    return this.open.size > 0
+  }
+
+  add(batch: Uint8Array): void {
+    if (!isTransactional(batch, 0) || recordCount(batch, 0) === 0) return
+    const [producer, offset] = [producerId(batch, 0), baseOffset(batch, 0)]
+    const firstOffset = this.open.get(producer) ?? offset
+    if (!isControl(batch, 0)) return void this.open.set(producer, firstOffset)
+    this.open.delete(producer)
+    if (readControl(batch, 0).type === 'abort')
+      this.aborted.push({ producerId: producer, firstOffset, lastOffset: offset })
+  }
+
+  uncommitted(committing: ReadonlySet<number>): readonly AbortedRange[] {
+    const undecided = [...this.open].filter(([producer]) => !committing.has(producer))
+    return [
+      ...this.aborted,
+      ...undecided.map(([producer, firstOffset]) => ({ producerId: producer, firstOffset, lastOffset: Infinity })),
+    ]
+  }
+}

@@ -1,0 +1,75 @@
+import { ErrorCode, OFFSETS_TOPIC, type Reply } from '@millrace/base'
+import type { BrokerContext } from '@millrace/broker'
+import type { GroupRequest, GroupView } from '@millrace/groups'
+import { firstProducerId } from '@millrace/settings'
+import { mapConcurrently } from '@millrace/tiering'
+
+interface Outcome {
+  readonly error: ErrorCode
+}
+
+/** Requests that remove clients of the lost cluster. Each resolves with whether it succeeded. */
+type Removals = (() => Promise<boolean>)[]
+
+/**
+ * Removes the lost cluster's group members or transactional producers from this broker's coordinator for an internal topic. Resolves with
+ * the number of successful removals, or with null if none were left when it was called.
+ */
+export async function fenceClients(broker: BrokerContext, topic: string): Promise<number | null> {
+  const removals = topic === OFFSETS_TOPIC ? memberRemovals(broker) : producerRemovals(broker)
+  if (removals?.length === 0) return null
+  return (await mapConcurrently(removals ?? [], (remove) => remove())).filter(Boolean).length
+}
+
+/** Null while the coordinator loads. */
+function memberRemovals({ groups }: BrokerContext): Removals | null {
+  if (typeof groups.list([], []) === 'number') return null
+  return [...groups.views()].flatMap((group) =>
+    leaveRequests(group).map(
+      (request) => () =>
+        succeeds((callbacks) => groups.ask<Outcome>({ groupId: group.groupId, request, ...callbacks })),
+    ),
+  )
+}
+
+function leaveRequests(group: GroupView): ((reply: Reply<Outcome>) => GroupRequest)[] {
+  const { groupId } = group
+  const members = Array.from(group.roster(), (member) => ({ ...member, reason: 'the cluster was restored' }))
+  if (members.length === 0) return []
+  if (group.type !== 'share') return [(reply) => ({ kind: 'leaveGroup', groupId, members, reply })]
+  const leave = { kind: 'shareHeartbeat', groupId, memberEpoch: -1, rackId: null, topicNames: null } as const
+  return members.map(({ memberId, clientId, clientHost }) => (reply) => ({
+    ...leave,
+    memberId,
+    clientId,
+    clientHost,
+    reply,
+  }))
+}
+
+/** Null while the coordinator loads. It finishes a decided transaction, and aborts an open one, before it retires the producer. */
+function producerRemovals({ transactions, image }: BrokerContext): Removals | null {
+  const listed = transactions.list()
+  if (typeof listed === 'number') return null
+  const firstNewId = firstProducerId(image.configs({ kind: 'broker', name: '' }))
+  return listed
+    .filter(({ producerId }) => producerId < firstNewId)
+    .map(
+      ({ transactionalId, producerId }) =>
+        () =>
+          succeeds((callbacks) =>
+            transactions.ask<Outcome>({
+              transactionalId,
+              request: (reply) => ({ kind: 'retireProducer', transactionalId, producerId, reply }),
+              ...callbacks,
+            }),
+          ),
+    )
+}
+
+function succeeds(ask: (callbacks: { completed: Reply<Outcome>; failed: () => void }) => unknown): Promise<boolean> {
+  return new Promise(
+    (resolve) =>
+      void ask({ completed: ({ error }) => resolve(error === ErrorCode.NONE), failed: () => resolve(false) }),
+  )
+}

@@ -1,0 +1,78 @@
+import { ErrorCode, MillraceError } from '@millrace/base'
+import type { Replica } from '@millrace/broker'
+import { baseOffset, encodeGap, isGap, leaderEpoch, nextOffset, restOfGap } from '@millrace/records'
+import type { Bucket } from '@millrace/tiering'
+
+const BYTES_PER_APPEND = 2 ** 20
+const MAX_GAP_OFFSETS = 2 ** 30
+const BUSY_DISK_MS = 5
+
+/**
+ * Appends saved batches to a partition that this broker leads. Every leader writes the same batches, so each replica has a prefix of them, and
+ * a writer skips what its log has already.
+ */
+export class LogWriter {
+  private readonly replica: Replica
+  private readonly bucket: Pick<Bucket, 'sleep'>
+  /** The end of the batches so far. A log that ends earlier was truncated under another leader, and needs a new writer. */
+  private offset: number
+  private epoch = 0
+
+  constructor(replica: Replica, bucket: Pick<Bucket, 'sleep'>) {
+    this.replica = replica
+    this.bucket = bucket
+    this.offset = replica.copied.endOffset
+  }
+
+  /** The offset of the next batch that is needed. */
+  get nextOffset(): number {
+    return this.offset
+  }
+
+  async write(batches: readonly Uint8Array[]): Promise<void> {
+    let group: Uint8Array[] = []
+    let bytes = 0
+    for (const batch of batches) {
+      this.epoch = leaderEpoch(batch, 0)
+      if (nextOffset(batch, 0) <= this.offset) continue
+      if (baseOffset(batch, 0) > this.offset || bytes >= BYTES_PER_APPEND) {
+        await this.append(group)
+        await this.skipTo(baseOffset(batch, 0))
+        group = []
+        bytes = 0
+      }
+      group.push(batch)
+      bytes += batch.length
+      this.offset = nextOffset(batch, 0)
+    }
+    await this.append(group)
+  }
+
+  /** Leaves the offsets below `end` without records. */
+  async skipTo(end: number, minEpoch = 0): Promise<void> {
+    this.epoch = Math.max(this.epoch, minEpoch)
+    while (this.offset < end) {
+      const from = this.offset
+      this.offset = Math.min(end, from + MAX_GAP_OFFSETS)
+      await this.append([encodeGap({ baseOffset: from, lastOffset: this.offset - 1, leaderEpoch: this.epoch })])
+    }
+  }
+
+  /** Waits while the disk is busy or full, until the restore gives up and closes the bucket. */
+  private async append(batches: readonly Uint8Array[]): Promise<void> {
+    const { copied: log, topic, partition } = this.replica
+    for (;;) {
+      const [first, ...rest] = batches.filter((batch) => nextOffset(batch, 0) > log.endOffset)
+      if (first === undefined || baseOffset(first, 0) > log.endOffset) return
+      const error = log.load([isGap(first, 0) ? restOfGap(first, 0, log.endOffset) : first, ...rest])
+      if (error === ErrorCode.CORRUPT_MESSAGE)
+        throw new MillraceError(
+          'REQUEST_REFUSED',
+          `The saved batches of ${topic}-${partition} from offset ${log.endOffset} on are invalid.`,
+        )
+      const isBusy = error === ErrorCode.REQUEST_TIMED_OUT || error === ErrorCode.KAFKA_STORAGE_ERROR
+      if (!isBusy || this.replica.revision === null) return this.bucket.sleep(0)
+      await this.bucket.sleep(BUSY_DISK_MS)
+    }
+  }
+}

@@ -1,0 +1,164 @@
+import { countOf, isoTime } from '@millrace/base'
+import { type PartitionImage, partitionKey, targetOf, topicSource } from '@millrace/metadata'
+import {
+  adopt,
+  type Bucket,
+  type ClusterSnapshot,
+  type ListedPoint,
+  mapConcurrently,
+  NOTHING_SAVED,
+  RESTORE_GAP,
+  type RestorePoint,
+  type SavedLog,
+  withoutObjects,
+} from '@millrace/tiering'
+import {
+  checkOneHistory,
+  lostDefaults,
+  planFromSnapshot,
+  type PlannedPartition,
+  type PlannedTopic,
+  type RestorePlan,
+  type RestoreTarget,
+} from './restore-plan.ts'
+import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
+import { pinnedSettings } from './restore-settings.ts'
+import { grouped } from './saved-state.ts'
+
+/** Uploads that are this much newer than the last point show that points had stopped. */
+const STALE_POINT_MS = 15 * 60_000
+const PARTITIONS_PER_TURN = 2000
+
+/** What the operator asks for. */
+export interface SourceChoice {
+  readonly atMs: number
+  readonly fromSnapshot: boolean
+  /** The key of the point with which an earlier attempt has begun. */
+  readonly begun?: string | undefined
+}
+
+/** Plans the restore from a point, or from the newest snapshot if the bucket has no points. */
+export async function planRestore(bucket: Bucket, target: RestoreTarget, choice: SourceChoice): Promise<RestorePlan> {
+  await checkOneHistory(bucket)
+  const listed = await chooseSource(bucket, choice)
+  if (listed === null) return planFromSnapshot(bucket, target)
+  const reader = { bucket, progress: target.progress }
+  const point = await readPoint(reader, listed)
+  const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== target.token)
+  const { snapshot: newest } = await bucket.newestSnapshot(snapshots)
+  if (newest !== null && choice.atMs < 0 && choice.begun === undefined) checkNotStale(point, newest)
+  const owners = await bucket.owners()
+  const laterOwners =
+    (owners.findLast(({ token }) => token === target.token)?.counter ?? point.owner.counter + 1) - point.owner.counter
+  const notes: string[] = []
+  const topics = await planTopics(bucket, { point, target, laterOwners, notes })
+  const { image, retention, takenMs } = point
+  return {
+    url: bucket.url,
+    point,
+    laterOwners,
+    // Only the report uses the rest of the snapshot: it shows what was written after the point.
+    snapshot: { ...(newest ?? NOTHING_SAVED), image, retention, takenMs, groupsMs: takenMs, schemasMs: takenMs },
+    lastSeenMs: await bucket.lastSeenMs(point.owner.token),
+    topics,
+    damage: [
+      ...(await findDamage(reader, point)),
+      ...topics.flatMap(({ topic, partitions }) =>
+        partitions.flatMap((one, at) => one.damage.map((text) => `${topic}-${at}: ${text}`)),
+      ),
+    ],
+    notes,
+  }
+}
+
+async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: SourceChoice): Promise<ListedPoint | null> {
+  if (fromSnapshot && atMs >= 0)
+    throw refusal(
+      'A restore from the snapshot cannot choose a time.',
+      'Leave out --at, or restore a point into nodes with empty disks.',
+    )
+  const points = fromSnapshot ? [] : await relatedPoints(bucket)
+  const newest = begun === undefined ? points.at(-1) : points.find(({ key }) => key === begun)
+  const chosen = atMs < 0 ? newest : choosePoint(bucket, points, atMs)
+  if (begun === undefined || chosen?.key === begun) return chosen ?? null
+  throw refusal(
+    `This cluster has begun to restore ${begun}, and cannot continue with anything else.`,
+    'Run the restore without --at and --from-snapshot to complete it, or start the nodes with empty disks.',
+  )
+}
+
+/** Segments that were uploaded after the restored point are removed later. If they span a long time, the operator decides. */
+function checkNotStale({ takenMs, logs }: RestorePoint, snapshot: ClusterSnapshot): void {
+  if (snapshot.takenMs < takenMs + STALE_POINT_MS) return
+  if (
+    logs.every(
+      ({ topicId, partition, endOffset }) => (snapshot.image.tierHead(topicId, partition)?.endOffset ?? 0) <= endOffset,
+    )
+  )
+    return
+  throw refusal(
+    `The newest restore point is that of ${isoTime(takenMs)}, but the snapshot of ${isoTime(snapshot.takenMs)} has later records of tiered topics.`,
+    `Add --at ${isoTime(takenMs)} to restore all topics without those records, or --from-snapshot to restore the records of tiered topics only.`,
+  )
+}
+
+interface Planning {
+  readonly point: RestorePoint
+  readonly target: RestoreTarget
+  readonly laterOwners: number
+  readonly notes: string[]
+}
+
+async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly PlannedTopic[]> {
+  const { point, target, notes } = planning
+  const { image } = point
+  const logs = await bucket.inTurns(grouped(point.logs, partitionKey))
+  const defaults = lostDefaults(point, target)
+  const topics: PlannedTopic[] = []
+  let count = 0
+  for (const { id: topicId, name: topic, partitions: saved } of [...image.topics.values()].toSorted((one, other) =>
+    one.name < other.name ? -1 : 1,
+  )) {
+    if (topicSource(image, topicId) !== null) {
+      notes.push(`${topic} is left out, because its own restore had not ended at the point.`)
+      continue
+    }
+    const partitions = await mapConcurrently([...saved], async (partition) => {
+      if (++count % PARTITIONS_PER_TURN === 0) await bucket.sleep(0)
+      return planPartition(bucket, { partition, log: logs.get(partitionKey(partition))?.[0] }, planning)
+    })
+    const replicationFactor = Math.min(targetOf(saved[0] as PartitionImage).length, target.maxReplicationFactor)
+    topics.push({
+      topic,
+      topicId,
+      partitions,
+      replicationFactor,
+      settings: pinnedSettings(point, topic, { defaults, notes }),
+    })
+  }
+  const excluded = topics.filter(({ partitions }) => partitions[0]?.log === undefined).map(({ topic }) => topic)
+  if (excluded.length > 0)
+    notes.push(
+      `The point does not cover ${countOf(excluded.length, 'topic')} (backup.enable): ${excluded.slice(0, 20).join(', ')}. Such topics keep only their records in tiered storage.`,
+    )
+  return topics
+}
+
+/** Each owner of the bucket has its own range of leader epochs and head versions, so none is used twice, whichever point is restored. */
+async function planPartition(
+  bucket: Bucket,
+  {
+    partition: { topic, topicId, partition, leaderEpoch },
+    log,
+  }: { readonly partition: PartitionImage; readonly log: SavedLog | undefined },
+  { point, laterOwners }: Planning,
+): Promise<PlannedPartition> {
+  const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
+  if (log === undefined) return known.head === null ? withoutObjects(known) : adopt(bucket, known)
+  const head = log.head && {
+    ...log.head,
+    version: log.head.version + laterOwners * RESTORE_GAP,
+    startOffset: Math.max(log.head.startOffset, log.startOffset),
+  }
+  return { ...withoutObjects({ ...known, head: null }), head, log }
+}

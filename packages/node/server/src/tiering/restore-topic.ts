@@ -1,0 +1,169 @@
+import { isInternalTopic, isoTime, randomUuid, topicNameProblem, type Uuid } from '@millrace/base'
+import type { TopicRestoreReport } from '@millrace/client'
+import {
+  configRecord,
+  logStartRecord,
+  type PartitionImage,
+  type RestoredTopic,
+  targetOf,
+  type TopicImage,
+  topicSource,
+  topicSourceRecord,
+} from '@millrace/metadata'
+import type { RestoreClusterRequest } from '@millrace/protocol'
+import type { ListedPoint, RestorePoint, SavedLog } from '@millrace/tiering'
+import { COPY_EPOCH } from './restore-committed.ts'
+import {
+  choosePoint,
+  damagedPoint,
+  findDamage,
+  readPoint,
+  refusal,
+  relatedPoints,
+  totalBytes,
+} from './restore-points.ts'
+import {
+  brokerOverrides,
+  changedDefaults,
+  clusterProperties,
+  pinnedSettings,
+  tooFewBrokers,
+  withoutMirroring,
+} from './restore-settings.ts'
+import { sendStep } from './restore-steps.ts'
+import { type RestoreContext, runTask } from './restore-tasks.ts'
+
+interface Source {
+  readonly point: RestorePoint
+  readonly topic: TopicImage
+  readonly logs: readonly SavedLog[]
+}
+
+/** Copies a topic of a restore point into a new topic of the running cluster, or continues an earlier attempt to do so. */
+export async function restoreTopic(
+  context: RestoreContext,
+  request: RestoreClusterRequest,
+): Promise<TopicRestoreReport> {
+  const { image, world, controller } = context.node.broker.context
+  const { newName: name, dryRun: isDryRun } = request
+  const topicId = image.topicByName(name)?.id ?? randomUuid(world.random)
+  const source = await findSource(context, request, await candidatePoints(context, request))
+  const { point, topic, logs } = source
+  const damage = await findDamage(context, { ...point, logs })
+  if (damage.length > 0) throw await damagedPoint(context, point, damage)
+  const notes: string[] = []
+  const created = planCopy(context, source, { request, topicId, notes })
+  if (!isDryRun) {
+    const step = { attempt: context.attempt, step: 'topic', records: [], topics: [] } as const
+    context.progress(`creating topic ${name}`)
+    await sendStep(controller, { ...step, topics: [created] })
+    await runTask(context, point, {
+      kind: 'copy',
+      point: point.key,
+      sourceId: topic.id,
+      targetId: topicId,
+      allowMissing: false,
+    })
+    await sendStep(controller, { ...step, records: [topicSourceRecord(topicId, null)] })
+  }
+  return {
+    isDryRun,
+    pointAt: point.takenMs,
+    source: { name: topic.name, topicId: topic.id },
+    name,
+    replicationFactor: created.replicationFactor,
+    bytes: totalBytes(logs),
+    partitions: logs
+      .map(({ partition, startOffset, endOffset }) => ({ partition, startOffset, endOffset }))
+      .toSorted((one, other) => one.partition - other.partition),
+    notes,
+  }
+}
+
+/** The points in which to look for the topic, the newest first. */
+async function candidatePoints(
+  { node, bucket }: RestoreContext,
+  { topic, newName, atMs }: RestoreClusterRequest,
+): Promise<readonly ListedPoint[]> {
+  const { image } = node.broker.context
+  const problem = topicNameProblem(newName) ?? (isInternalTopic(newName) ? `${newName} is an internal topic` : null)
+  if (problem !== null) throw refusal(`The topic cannot get this name: ${problem}.`, 'Choose another one with --as.')
+  const existing = image.topicByName(newName)
+  const begun = existing && topicSource(image, existing.id)
+  if (existing !== null && begun === null)
+    throw refusal(`Topic ${newName} already exists.`, 'Choose another name with --as.')
+  const points = await relatedPoints(bucket)
+  const chosen = choosePoint(bucket, points, atMs)
+  const candidates = atMs < 0 ? points.toReversed() : [chosen]
+  if (begun === null) return candidates
+  const same = candidates.filter(({ key }) => key === begun.point && topic === begun.topic)
+  if (same.length > 0) return same
+  throw refusal(
+    `Topic ${newName} is an unfinished restore of ${begun.topic} from ${begun.point}.`,
+    'Repeat that restore if its point has not expired, or delete the topic.',
+  )
+}
+
+async function findSource(
+  context: RestoreContext,
+  { topic: name, atMs }: RestoreClusterRequest,
+  candidates: readonly ListedPoint[],
+): Promise<Source> {
+  for (const listed of candidates) {
+    const point = await readPoint(context, listed)
+    const topic = point.image.topicByName(name)
+    if (topic === null || topicSource(point.image, topic.id) !== null) continue
+    const logs = point.logs.filter(({ topicId }) => topicId === topic.id)
+    if (logs.length > 0) return { point, topic, logs }
+    throw refusal(
+      `The restore point of ${isoTime(point.takenMs)} does not have the records of ${name}, because its backup.enable was off.`,
+      'If it was on before, choose that time with --at.',
+    )
+  }
+  if (atMs < 0)
+    throw refusal(
+      `No restore point has a topic named ${name}.`,
+      'Check the name. Points are kept for backup.retention.ms.',
+    )
+  throw refusal(
+    `The restore point of ${isoTime(candidates[0]?.takenMs ?? atMs)} has no topic named ${name}.`,
+    'Without --at, the newest point that has the topic is used.',
+  )
+}
+
+function planCopy(
+  {
+    node: {
+      broker: { context: broker },
+    },
+  }: RestoreContext,
+  { point, topic, logs }: Source,
+  {
+    request,
+    topicId,
+    notes,
+  }: { readonly request: RestoreClusterRequest; readonly topicId: Uuid; readonly notes: string[] },
+): RestoredTopic {
+  const { image } = broker
+  const { newName: name, maxReplicationFactor: max } = request
+  const first = image.partition(topicId, 0) ?? (topic.partitions[0] as PartitionImage)
+  const replicationFactor = Math.min(targetOf(first).length, max < 1 ? Infinity : max)
+  const obstacle = tooFewBrokers(image, [{ topic: topic.name, replicationFactor }])
+  if (obstacle !== null) throw obstacle
+  const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
+  const settings = [...withoutMirroring(pinnedSettings(point, topic.name, { defaults, notes }))].filter(
+    ([key]) => !key.endsWith('.throttled.replicas'),
+  )
+  if (request.atMs < 0 && image.topics.has(topic.id))
+    notes.push(
+      `This is a copy of the topic that has the name ${topic.name} now. For an earlier state, or a deleted topic with that name, use --at.`,
+    )
+  const records = [
+    topicSourceRecord(topicId, { point: point.key, topic: topic.name }),
+    ...settings.map(([key, value]) => configRecord({ kind: 'topic', name }, key, value)),
+    ...logs.flatMap(({ partition, startOffset: offset }) =>
+      offset > 0 ? [logStartRecord({ topicId, partition, offset })] : [],
+    ),
+  ]
+  return { topicId, name, partitions: topic.partitions.length, replicationFactor, leaderEpoch: COPY_EPOCH + 1, records }
+}

@@ -1,0 +1,218 @@
+import { ErrorCode, IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@millrace/base'
+import type { BrokerContext, Replica } from '@millrace/broker'
+import { topicSource } from '@millrace/metadata'
+import { isTransactional, splitBatches } from '@millrace/records'
+import {
+  type Bucket,
+  type DamageHandler,
+  listPoints,
+  openPoint,
+  readLogs,
+  readTier,
+  type RestorePoint,
+  type SavedBatches,
+  type SavedLog,
+} from '@millrace/tiering'
+import { committedOnly, findUncommitted } from './restore-committed.ts'
+import { fenceClients } from './restore-fencing.ts'
+import { LogWriter } from './restore-log-writer.ts'
+import { describeDamage, tieredPartition } from './restore-points.ts'
+
+const LOGS_PER_TURN = 2000
+const MAX_REPORTED_DAMAGE = 1000
+const COORDINATED = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
+
+/** Work for the leader of each partition. */
+export interface RestoreTask {
+  /** `load` writes all logs of the point, and `fence` then removes the lost cluster's clients. `copy` writes one topic into another. */
+  readonly kind: 'load' | 'fence' | 'copy'
+  /** Its key. */
+  readonly point: string
+  /** The topics of a copy. */
+  readonly sourceId: Uuid
+  readonly targetId: Uuid
+  readonly allowMissing: boolean
+}
+
+export interface WorkerStatus {
+  /** The indexes in `taskLogs` of the partitions that this broker leads, and whose result is committed. */
+  done: readonly number[]
+  bytes: number
+  /** Increases while the work advances. */
+  steps: number
+  damage: string[]
+  failure: string | null
+}
+
+interface LedLog {
+  readonly index: number
+  readonly log: SavedLog
+  readonly replica: Replica
+}
+
+/** The logs that a task works on, in the same order in every broker. */
+export function taskLogs({ image, logs }: RestorePoint, { kind, sourceId }: RestoreTask): readonly SavedLog[] {
+  const coordinated = COORDINATED.map((name) => image.topicByName(name)?.id)
+  return logs.filter(({ topicId, startOffset, endOffset }) => {
+    if (startOffset >= endOffset) return false
+    if (kind === 'load') return topicSource(image, topicId) === null
+    return kind === 'copy' ? topicId === sourceId : coordinated.includes(topicId)
+  })
+}
+
+/** One broker's part of a task. Each pass begins with what the logs and coordinators have, so any broker can continue after any other. */
+export class RestoreWorker {
+  private readonly broker: BrokerContext
+  private readonly bucket: Bucket
+  private readonly task: RestoreTask
+  private readonly status: WorkerStatus = { done: [], bytes: 0, steps: 0, damage: [], failure: null }
+  private point: RestorePoint | null = null
+  private isBusy = false
+
+  constructor(broker: BrokerContext, bucket: Bucket, task: RestoreTask) {
+    this.broker = broker
+    this.bucket = bucket
+    this.task = task
+  }
+
+  /** Begins another pass, unless one is running or has failed. */
+  poll(): Readonly<WorkerStatus> {
+    if (this.isBusy) return this.status
+    this.isBusy = true
+    this.pass().then(
+      () => (this.isBusy = false),
+      (error: Error) => {
+        if (error instanceof IoError && error.code === 'EAGAIN') this.isBusy = false
+        else this.status.failure = this.explain(error)
+      },
+    )
+    return this.status
+  }
+
+  stop(): void {
+    this.bucket.close()
+  }
+
+  private explain(error: Error): string {
+    if (!(error instanceof IoError) || (error.code !== 'EIO' && error.code !== 'ENOENT')) return error.message
+    const choices =
+      this.task.kind === 'copy' ? 'delete the new topic' : 'add --allow-missing, or start the nodes with empty disks'
+    return `${this.task.point} is damaged: ${error.message}. Recover the object from an older version, or ${choices} and choose an earlier point with --at.`
+  }
+
+  private async pass(): Promise<void> {
+    const point = (this.point ??= await this.open())
+    const led = await this.findLed(point)
+    if (led === null) return
+    if (this.task.kind === 'fence') return this.fence(led)
+    this.status.done = led
+      .filter(({ log, replica }) => replica.latestOffset(-1, 0).offset >= log.endOffset)
+      .map(({ index }) => index)
+    const behind = led.filter(
+      ({ log, replica }) => replica.copied.isLoading && replica.copied.endOffset < log.endOffset,
+    )
+    const writers = new Map(behind.map(({ log, replica }) => [log, new LogWriter(replica, this.bucket)]))
+    await (this.task.kind === 'load' ? this.load(point, writers) : this.copy(point, writers))
+  }
+
+  private async open(): Promise<RestorePoint> {
+    const listed = (await listPoints(this.bucket)).find(({ key }) => key === this.task.point)
+    if (listed !== undefined) return openPoint(this.bucket, listed)
+    throw new MillraceError('REQUEST_REFUSED', `${this.bucket.url} does not have ${this.task.point}.`)
+  }
+
+  /** Null while some of them are being created. Logs share packs, so a pass for a part of them would download those twice. */
+  private async findLed(point: RestorePoint): Promise<readonly LedLog[] | null> {
+    const { image, replicas, config } = this.broker
+    const led: LedLog[] = []
+    for (const [index, log] of taskLogs(point, this.task).entries()) {
+      if (index % LOGS_PER_TURN === 0) await this.bucket.sleep(0)
+      const topicId = this.task.kind === 'copy' ? this.task.targetId : log.topicId
+      const partition = image.partition(topicId, log.partition)
+      if (partition === null || replicas.isCreatingLeader(topicId, log.partition)) return null
+      if (partition.leader !== config.nodeId) continue
+      const replica = replicas.findById(topicId, log.partition)
+      if (typeof replica !== 'number' && replica.earliestOffset(-1).error === ErrorCode.NONE)
+        led.push({ index, log, replica })
+    }
+    return led
+  }
+
+  private async fence(led: readonly LedLog[]): Promise<void> {
+    const done: number[] = []
+    for (const [topic, logs] of Map.groupBy(led, ({ replica }) => replica.topic)) {
+      // The coordinator has these partitions, and all that it has decided for them is committed.
+      const settled = logs.filter(
+        ({ replica }) => !replica.copied.isLoading && replica.latestOffset(-1, 0).offset === replica.copied.endOffset,
+      )
+      const removed = await fenceClients(this.broker, topic)
+      if (removed === null) done.push(...settled.map(({ index }) => index))
+      else this.status.steps += removed
+    }
+    this.status.done = done
+  }
+
+  private async load(point: RestorePoint, writers: ReadonlyMap<SavedLog, LogWriter>): Promise<void> {
+    const { damage } = this.status
+    const skip: DamageHandler = (...found) => {
+      if (damage.length < MAX_REPORTED_DAMAGE) damage.push(describeDamage(point, ...found))
+    }
+    for await (const { batches, writer } of this.readRest(point, writers, this.task.allowMissing ? skip : undefined))
+      await writer.write(batches)
+    for (const [log, writer] of writers) await writer.skipTo(log.endOffset, (log.extents.at(-1) ?? log.head)?.lastEpoch)
+  }
+
+  private async copy(point: RestorePoint, writers: ReadonlyMap<SavedLog, LogWriter>): Promise<void> {
+    for (const [log, writer] of writers) await this.copyTier(point, log, writer)
+    let filters: ReadonlyMap<SavedLog, (batch: Uint8Array) => Uint8Array> | undefined
+    for await (const { log, batches, writer } of this.readRest(point, writers)) {
+      // Only a topic with transactions is read twice.
+      if (filters === undefined && batches.some((batch) => isTransactional(batch, 0))) {
+        const uncommitted = await findUncommitted(point, [...writers.keys()], (logs) => this.read(point, logs))
+        filters = new Map(Array.from(uncommitted, ([one, ranges]) => [one, committedOnly(ranges)]))
+      }
+      await writer.write(batches.map(filters?.get(log) ?? committedOnly([])))
+    }
+    for (const [log, writer] of writers) await writer.skipTo(log.endOffset)
+  }
+
+  private async copyTier(point: RestorePoint, log: SavedLog, writer: LogWriter): Promise<void> {
+    if (log.head === null) return
+    const rest = { ...log.head, startOffset: writer.nextOffset }
+    for await (const { batches, aborted } of readTier(this.bucket, tieredPartition(point, log), rest)) {
+      this.status.steps++
+      this.status.bytes += batches.length
+      await writer.write(splitBatches(batches).map(committedOnly(aborted)))
+    }
+  }
+
+  /** Reads the extents that the logs lack. */
+  private async *readRest(
+    point: RestorePoint,
+    writers: ReadonlyMap<SavedLog, LogWriter>,
+    onDamage?: DamageHandler,
+  ): AsyncIterable<{ log: SavedLog; writer: LogWriter; batches: readonly Uint8Array[] }> {
+    const rests = new Map<SavedLog, { log: SavedLog; writer: LogWriter }>()
+    for (const [log, writer] of writers)
+      rests.set(
+        { ...log, extents: log.extents.filter(({ endOffset }) => endOffset > writer.nextOffset) },
+        { log, writer },
+      )
+    for await (const { log, batches } of this.read(point, [...rests.keys()], onDamage)) {
+      const target = rests.get(log)
+      this.status.bytes += batches.length
+      if (target !== undefined) yield { ...target, batches: splitBatches(batches) }
+    }
+  }
+
+  private async *read(
+    point: RestorePoint,
+    logs: readonly SavedLog[],
+    onDamage?: DamageHandler,
+  ): AsyncIterable<SavedBatches> {
+    for await (const saved of readLogs(this.bucket, { owner: point.owner, onDamage }, logs)) {
+      this.status.steps++
+      yield saved
+    }
+  }
+}
