@@ -3,6 +3,7 @@ import { NEW_OFFSETS, type NewOffset } from '../../cluster/committed-offsets.ts'
 import { check, nonEmpty } from '../../options.ts'
 import type { Data, ProducerRecord, SentRecord } from '../../records/record.ts'
 import type { SendOptions } from '../options.ts'
+import type { TransactionState } from './transaction-state.ts'
 import type { TransactionOffsets } from './transactional-id.ts'
 
 const { objectOf } = argument
@@ -59,10 +60,13 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   private readonly records: TransactionRecords<K, V>
   private readonly ending = new AbortController()
   private readonly rejectBroken: (error: Error) => void
-  private failedWith: Error | null = null
-  private sealed = false
+  private readonly state: TransactionState
+  private readonly isLatest: () => boolean
 
-  constructor(records: TransactionRecords<K, V>) {
+  /** Opens a transaction. The cluster learns of it with the first records or offsets. */
+  constructor(state: TransactionState, records: TransactionRecords<K, V>) {
+    this.state = state
+    this.isLatest = state.open()
     this.records = records
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => undefined)
@@ -76,12 +80,12 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
 
   /** Whether its function may still use it. */
   get isOpen(): boolean {
-    return !this.sealed && this.failedWith === null
+    return this.state.phase === 'open' && this.isLatest()
   }
 
   /** The first error, because of which the transaction cannot be committed. */
   get failure(): Error | null {
-    return this.failedWith
+    return this.signal.aborted ? (this.signal.reason as Error) : null
   }
 
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
@@ -94,17 +98,12 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
 
   commitOffsets(from: OffsetSource): void {
     check('transaction.commitOffsets', TRANSACTION_OFFSETS, from)
-    if (this.sealed) throw hasEnded()
+    if (this.isSealed) throw hasEnded()
     this.consumers.add('progress' in from ? from.progress : progressOf(from))
   }
 
-  /** Accepts no more records. */
-  seal(): void {
-    this.sealed = true
-  }
-
   fail(error: Error): void {
-    this.failedWith ??= error
+    if (this.isLatest()) this.state.fail()
     this.ending.abort(error)
   }
 
@@ -114,10 +113,16 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     this.rejectBroken(error)
   }
 
+  /** Whether a call comes too late. In a failed transaction the function may still be running. */
+  private get isSealed(): boolean {
+    return !this.isLatest() || (this.state.phase !== 'open' && this.state.phase !== 'failed')
+  }
+
   /** The returned promise is the tracked one, so the application may ignore it. */
   private follow<T>(send: () => Promise<T>): Promise<T> {
-    if (this.failedWith === null && this.sealed) return Promise.reject(hasEnded())
-    const sent = this.failedWith === null ? send() : Promise.reject(this.failedWith)
+    const failure = this.isOpen ? null : this.failure
+    if (failure === null && this.isSealed) return Promise.reject(hasEnded())
+    const sent = failure === null ? send() : Promise.reject(failure)
     sent.catch((error: Error) => this.fail(error))
     return sent
   }

@@ -21,6 +21,7 @@ import { byTopic, nameOf, type TopicPartition } from '../../records/topic-partit
 import type { RetryPolicy } from '../../retry.ts'
 import { DENIAL_CODES } from '../../security/authorization-error.ts'
 import type { ProducerIds } from '../idempotence.ts'
+import { TransactionState } from './transaction-state.ts'
 
 /** The APIs of one version of the protocol. */
 interface TransactionProtocol {
@@ -88,29 +89,17 @@ export interface TransactionOffsets {
  */
 export class TransactionalId implements ProducerIds {
   readonly transactionalId: string
+  readonly state = new TransactionState()
   private readonly place: TransactionalIdContext
   private readonly pool: ConnectionPool
   private readonly coordinators: Coordinators
   private readonly groups: Coordinators
   private protocol = PRESENT
   private producer = NO_PRODUCER
-  /** Whether no transaction has used the epoch. */
-  private isUnused = false
-  /** Whether the cluster may know of the open transaction. */
-  private isBegun = false
-  /** Whether nothing more can be written in the open transaction. */
-  private isBroken = false
   /** Partitions and groups that were added to the open transaction. */
   private readonly added = new Set<string>()
   /** Requests that must complete before the transaction ends. */
   private readonly asked = new Set<Promise<void>>()
-  /** The last requested commit or abort, if its response is missing. */
-  private unanswered: 'commit' | 'abort' | null = null
-  /** How many times the last transaction's commit was sent. If more than once, a rejection does not prove that none succeeded. */
-  private commitsSent = 0
-  /** Whether the unacknowledged commit succeeded; kept until `begin` reports it. */
-  private settled: boolean | null = null
-  private fenced: KafkaError | null = null
   private readonly first: Promise<unknown>
 
   constructor(place: TransactionalIdContext) {
@@ -119,7 +108,7 @@ export class TransactionalId implements ProducerIds {
     this.pool = new ConnectionPool(place.cluster.options)
     this.coordinators = new Coordinators(place.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
     this.groups = new Coordinators(place.cluster, this.pool)
-    // Immediately, because an open transaction of an earlier instance blocks consumers. `begin` retries it after an error.
+    // Immediately, because an open transaction of an earlier instance blocks consumers. `acquireEpoch` retries it after an error.
     this.first = this.init().catch(() => undefined)
   }
 
@@ -127,82 +116,51 @@ export class TransactionalId implements ProducerIds {
     return this.protocol.produce
   }
 
-  /** Whether the last transaction may be committed: the coordinator has not responded. */
-  get isUndecided(): boolean {
-    return this.unanswered === 'commit'
+  /** Resolves when the state is `ready`. The previous transaction must have ended. */
+  async acquireEpoch(): Promise<void> {
+    await this.first
+    if (this.state.isFenced) throw this.fencedError()
+    if (this.state.phase === 'needs-epoch') await this.init()
+    this.added.clear()
   }
 
-  /**
-   * Begins a transaction. The cluster learns of it with the first records or offsets. Resolves with whether the previous one was committed, if that was
-   * undecided; otherwise with null.
-   */
-  async begin(): Promise<boolean | null> {
-    await this.first
-    if (this.fenced !== null) throw this.fenced
-    const { unanswered } = this
-    const isDone = unanswered === null ? null : await this.end(unanswered)
-    if (unanswered === 'commit') this.settled = isDone
-    if (!this.isUnused) await this.init()
-    this.isBegun = false
-    this.isBroken = false
-    this.commitsSent = 0
-    this.added.clear()
-    const { settled } = this
-    this.settled = null
-    return settled
+  /** Throws unless the transaction can still be written to and committed. */
+  checkWritable(): void {
+    if (!this.state.isWritable)
+      throw new KafkaError(ErrorCode.TRANSACTION_ABORTABLE, this.name, 'an earlier error has failed the transaction')
   }
 
   async prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> {
-    if (this.isBroken)
-      throw new KafkaError(ErrorCode.TRANSACTION_ABORTABLE, this.name, 'an earlier error has failed the transaction')
-    this.isBegun = true
+    this.checkWritable()
+    this.state.count('writes')
     if (!this.protocol.raisesEpoch) await this.addPartitions(partitions)
     return this.producer
   }
 
   renew(): void {
-    this.isBroken = true
+    this.state.fail()
   }
 
   /** Commits offsets of a group together with the transaction. */
   commitOffsets(committed: TransactionOffsets): Promise<void> {
-    this.isBegun = true
+    this.state.count('writes')
     const asking = this.sendOffsets(committed).finally(() => this.asked.delete(asking))
     this.asked.add(asking)
     return asking
   }
 
   /**
-   * Resolves with false if the cluster had aborted the transaction that was to be committed. Rejects with PRODUCER_FENCED when another producer has the
-   * transactional id, and with other errors if the outcome is unknown: `begin` then retries.
+   * Ends the last transaction as its state requires, unless it has ended. Resolves with whether this call has committed it. Rejects with PRODUCER_FENCED
+   * when another producer has the transactional id, and with other errors if the coordinator has not confirmed the end: the next call then retries.
    */
-  async end(outcome: 'commit' | 'abort'): Promise<boolean> {
-    this.isBroken = true
-    await Promise.allSettled(this.asked)
-    if (!this.isBegun) return true
-    this.unanswered = outcome
-    const response = await this.askToEnd(outcome === 'commit')
-    const { errorCode, producerId, producerEpoch } = response
-    this.unanswered = null
-    this.isUnused = errorCode === ErrorCode.NONE && this.protocol.raisesEpoch
-    if (this.isUnused) this.producer = { producerId, producerEpoch }
-    if (errorCode === ErrorCode.NONE) return true
-    if (!NOT_OPEN.has(errorCode)) {
-      // A denied retry does not reveal whether an earlier attempt has committed.
-      if (outcome === 'commit' && this.commitsSent > 1 && errorCode === DENIAL_CODES['transactional-id'])
-        this.unanswered = 'commit'
-      throw responseError(response, this.name)
-    }
-    if (outcome === 'commit') {
-      await this.end('abort').catch(() => undefined)
-      if (this.fenced === null) return false
-      // The coordinator does not report transaction outcomes to a fenced producer.
-      if (this.commitsSent > 1) this.unanswered = 'commit'
-      throw this.fencedError()
-    }
-    // Only the coordinator knows whether a timeout or another producer has bumped the epoch.
-    if (OUTDATED.has(errorCode)) await this.init()
-    return true
+  async end(): Promise<boolean> {
+    const { state } = this
+    if (state.isFenced) throw this.fencedError()
+    const hasSucceeded = state.phase === 'flushing'
+    state.decide()
+    if (state.phase === 'committing') return this.commit()
+    if (state.phase === 'aborting') await this.abort()
+    return hasSucceeded
   }
 
   /** The error for a transaction that the cluster aborted on its own. */
@@ -228,6 +186,41 @@ export class TransactionalId implements ProducerIds {
     return this.coordinators.askOne(this.transactionalId, query, rules)
   }
 
+  /** Resolves with false if the cluster had aborted the transaction. */
+  private async commit(): Promise<boolean> {
+    const { state } = this
+    const response = await this.askToEnd(true)
+    const { errorCode } = response
+    if (errorCode === ErrorCode.NONE) {
+      this.ended(response)
+      return true
+    }
+    // A denied retry does not reveal whether an earlier attempt has committed.
+    if (!state.wasCommitRetried || errorCode !== DENIAL_CODES['transactional-id']) state.moveTo('aborting')
+    if (!NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
+    await this.abort().catch(() => undefined)
+    if (!state.isFenced) return false
+    // The coordinator does not report transaction outcomes to a fenced producer.
+    if (state.wasCommitRetried) state.moveTo('fenced-undecided')
+    throw this.fencedError()
+  }
+
+  private async abort(): Promise<void> {
+    await Promise.allSettled(this.asked)
+    const response = await this.askToEnd(false)
+    const { errorCode } = response
+    this.ended(response)
+    if (errorCode !== ErrorCode.NONE && !NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
+    // Only the coordinator knows whether a timeout or another producer has bumped the epoch.
+    if (OUTDATED.has(errorCode)) await this.init()
+  }
+
+  private ended({ errorCode, producerId, producerEpoch }: EndTxnResponse): void {
+    const hasNewEpoch = errorCode === ErrorCode.NONE && this.protocol.raisesEpoch
+    if (hasNewEpoch) this.producer = { producerId, producerEpoch }
+    this.state.moveTo(hasNewEpoch ? 'ready' : 'needs-epoch')
+  }
+
   /** Gets a new epoch. The first one fences all producers that had the transactional id before. */
   private async init(): Promise<void> {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = this.place
@@ -241,9 +234,9 @@ export class TransactionalId implements ProducerIds {
       this.protocol = connection.feature('transaction.version') >= 2 ? PRESENT : OLD
       return found
     })
-    if (response.errorCode !== ErrorCode.NONE) throw (this.fenced = this.fencedError())
+    this.state.moveTo(response.errorCode === ErrorCode.NONE ? 'ready' : 'fenced')
+    if (this.state.isFenced) throw this.fencedError()
     this.producer = { producerId: response.producerId, producerEpoch: response.producerEpoch }
-    this.isUnused = true
   }
 
   private fencedError(): KafkaError {
@@ -257,7 +250,7 @@ export class TransactionalId implements ProducerIds {
     // After the transaction timeout the cluster decides on its own.
     const timeoutMs = committed ? Math.max(retryTimeoutMs, this.place.timeoutMs) : retryTimeoutMs
     return this.ask(async (connection) => {
-      if (committed) this.commitsSent++
+      if (committed) this.state.count('commits')
       const response = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
       // It may have been executed, which only a retry can reveal.
       if (committed && response.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)

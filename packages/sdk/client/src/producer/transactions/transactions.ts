@@ -102,7 +102,7 @@ export class Transactions<K, V> {
       } catch (error) {
         const isFinal = !isRetriable(error) || isAccessError(error) || isUndecided(error)
         if (tries >= retries || isFinal || this.closed || signal?.aborted === true) {
-          if (isUndecided(error) && this.parts.id.isUndecided) this.undecided = [...consumers]
+          if (isUndecided(error) && this.parts.id.state.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
           throw error
         }
@@ -118,31 +118,33 @@ export class Transactions<K, V> {
     signal: AbortSignal | undefined,
   ): Promise<T> {
     if (this.closed) throw new ClosedError('the producer was closed')
-    this.settle(await this.parts.id.begin())
+    const { id, records } = this.parts
+    this.settle(await id.end())
+    await id.acquireEpoch()
     this.parts.begin()
-    const transaction = new OpenTransaction(this.parts.records)
+    const transaction = new OpenTransaction(id.state, records)
     const stop = (): void => transaction.break(new AbortError('the transaction', signal as AbortSignal))
     this.current = transaction
     signal?.addEventListener('abort', stop, { once: true })
     if (signal?.aborted === true) stop()
     try {
       const result = await Promise.race([this.prepare(transaction, work), transaction.broken])
+      this.checkIntact(transaction)
       await this.commit()
       for (const consumer of transaction.consumers) consumer.committed()
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
       // An error with `maybeCommitted` that the function throws is about a transaction of another producer.
-      throw this.parts.id.isUndecided ? error : await this.abort(transaction, error)
+      throw id.state.isUndecided ? error : await this.abort(transaction, error)
     } finally {
       this.current = null
       signal?.removeEventListener('abort', stop)
     }
   }
 
-  /** Notifies the consumers of the previous transaction's outcome; see `TransactionalId.begin`. */
-  private settle(isCommitted: boolean | null): void {
-    if (isCommitted === null) return
+  /** Notifies the consumers of the previous transaction's outcome, if that was undecided. */
+  private settle(isCommitted: boolean): void {
     const consumers = this.undecided
     this.undecided = []
     if (isCommitted) for (const consumer of consumers) consumer.committed()
@@ -157,21 +159,28 @@ export class Transactions<K, V> {
   private async prepare<T>(transaction: OpenTransaction<K, V>, work: Work<K, V, T>): Promise<T> {
     const result = await this.inside.run(transaction, async () => work(transaction))
     // It may have been aborted long ago: another one can be open now.
-    if (transaction.failure !== null) throw transaction.failure
-    transaction.seal()
+    transaction.signal.throwIfAborted()
+    // A batch has failed, but its error has not arrived yet, because `sendAll` waits for other records.
+    if (!transaction.isOpen) await this.parts.flush()
+    this.checkIntact(transaction)
+    this.parts.id.state.moveTo('flushing')
     const offsets = [...transaction.consumers].map((consumer) => consumer.offsets())
     const committing = offsets.filter((one) => one.offsets.length > 0).map((one) => this.parts.id.commitOffsets(one))
     await Promise.all([this.parts.flush(), ...committing])
-    if (transaction.failure !== null) throw transaction.failure
     return result
+  }
+
+  private checkIntact(transaction: OpenTransaction<K, V>): void {
+    transaction.signal.throwIfAborted()
+    this.parts.id.checkWritable()
   }
 
   private async commit(): Promise<void> {
     const { id } = this.parts
     try {
-      if (await id.end('commit')) return
+      if (await id.end()) return
     } catch (error) {
-      if (!id.isUndecided) throw error
+      if (!id.state.isUndecided) throw error
       // Running the function again could write everything twice.
       throw Object.defineProperties(error as Error, { maybeCommitted: { value: true }, retriable: { value: false } })
     }
@@ -179,32 +188,46 @@ export class Transactions<K, V> {
   }
 
   /** Resolves with the error to report. An abort that could not be delivered is retried before the next transaction. */
-  private async abort(transaction: OpenTransaction<K, V>, cause: unknown): Promise<unknown> {
+  private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
     const { id, discard, flush } = this.parts
-    transaction.seal()
-    transaction.fail(cause as Error)
+    transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))
     await flush()
     try {
-      await id.end('abort')
+      await id.end()
     } catch (error) {
       if (error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED) return error
     }
-    const code = codeOf(cause)
-    if (NOT_OPEN_ERRORS.has(code)) return id.timedOut(cause)
-    return TRANSIENT_ERRORS.has(code) ? Object.assign(cause as Error, { retriable: true }) : cause
+    const cause = isConsequence(thrown) ? transaction.failure : thrown
+    const errors = recordErrors(cause)
+    if (!errors.every(isTransient)) return cause
+    if (errors.some((error) => NOT_OPEN_ERRORS.has(errorCode(error)))) return id.timedOut(cause)
+    return isRetriable(cause) ? cause : Object.assign(cause as Error, { retriable: true })
   }
 }
 
 /** Whether the cluster may have committed the transaction. */
-function isUndecided(error: unknown): boolean {
+export function isUndecided(error: unknown): error is Error {
   return (error as { readonly maybeCommitted?: boolean } | null)?.maybeCommitted === true
 }
 
-/** The broker's code of an error or, for several records, of the first one; -1 for other errors. */
-function codeOf(error: unknown): number {
-  const first = error instanceof SendAllError ? error.cause : error
-  return first instanceof KafkaError ? first.code : -1
+/** The error of each record that `sendAll` could not write, or the error itself. */
+function recordErrors(error: unknown): readonly unknown[] {
+  return error instanceof SendAllError ? error.outcomes.filter((outcome) => outcome instanceof Error) : [error]
+}
+
+/** -1 unless a broker has returned the error. */
+function errorCode(error: unknown): number {
+  return error instanceof KafkaError ? error.code : -1
+}
+
+function isTransient(error: unknown): boolean {
+  return isRetriable(error) || TRANSIENT_ERRORS.has(errorCode(error)) || NOT_OPEN_ERRORS.has(errorCode(error))
+}
+
+/** Whether the error only says that an earlier one has failed the transaction. That one decides about a retry. */
+function isConsequence(error: unknown): boolean {
+  return recordErrors(error).every((one) => errorCode(one) === ErrorCode.TRANSACTION_ABORTABLE)
 }
 
 /** Awaits the promise, but rejects immediately when the signal is aborted. */

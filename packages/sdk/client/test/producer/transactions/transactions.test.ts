@@ -216,6 +216,36 @@ describe('a transaction', () => {
     expect(epochs(cluster)).toEqual([2])
   })
 
+  it.each([
+    ['INVALID_PRODUCER_EPOCH', true],
+    ['INVALID_RECORD', false],
+  ] as const)(
+    'is retriable only if every error of a sendAll is temporary: a timeout and %s',
+    async (name, retriable) => {
+      await using cluster = await coordinating(2)
+      cluster.topic('t', 2)
+      cluster.partition('t', 0).leader = -1
+      cluster.script(ProduceApi, ({ request }) => {
+        cluster.time.hurry()
+        return answerAll(request, (_, index) => produced(index, ErrorCode[name]))
+      })
+      const producer = cluster.client().producer({ transactionalId: 'x', transactionTimeoutMs: 5_000 })
+      const records = [0, 1].map((partition) => ({ topic: 't', partition, value: 'a' }))
+      await expect(producer.transaction((tx) => tx.sendAll(records))).rejects.toMatchObject({ retriable })
+    },
+  )
+
+  it('cannot be used during the next one', async () => {
+    await using cluster = await coordinating(2)
+    const producer = patientProducer(cluster)
+    const earlier = await producer.transaction((tx) => tx)
+    await producer.transaction(async (tx) => {
+      await expect(earlier.send({ topic: 't', value: 'late' })).rejects.toThrow('no longer open')
+      await tx.send({ topic: 't', value: 'a' })
+    })
+    expect(ends(cluster)).toEqual(['commit 0'])
+  })
+
   it('waits for the one before, and cannot contain another one', async () => {
     await using cluster = await coordinating(2)
     const producer = producerOf(cluster)

@@ -1,0 +1,96 @@
+import { assert } from '@millrace/base'
+
+/**
+ * Where a transactional producer is. A transaction that succeeds passes `ready`, `open`, `flushing` and `committing`.
+ *
+ * - `needs-epoch`: the producer has no epoch, or a transaction has used it.
+ * - `ready`: no transaction has used the epoch.
+ * - `open`: the application's function is running.
+ * - `flushing`: the function has returned, and its records and offsets are on their way.
+ * - `failed`: nothing more is written, and the transaction must be aborted.
+ * - `committing`, `aborting`: the coordinator has not confirmed the decision. The next transaction sends it again first.
+ * - `fenced`: another producer has the transactional id.
+ * - `fenced-undecided`: the same, and this producer will never learn whether its last transaction was committed.
+ */
+export type TransactionPhase =
+  | 'needs-epoch'
+  | 'ready'
+  | 'open'
+  | 'flushing'
+  | 'failed'
+  | 'committing'
+  | 'aborting'
+  | 'fenced'
+  | 'fenced-undecided'
+
+/** A transaction that has sent nothing returns to `ready` without a request. */
+const TRANSITIONS: Readonly<Record<TransactionPhase, readonly TransactionPhase[]>> = {
+  'needs-epoch': ['ready', 'fenced'],
+  ready: ['open'],
+  open: ['flushing', 'failed'],
+  flushing: ['committing', 'failed', 'ready'],
+  failed: ['aborting', 'ready'],
+  committing: ['ready', 'needs-epoch', 'aborting'],
+  aborting: ['ready', 'needs-epoch'],
+  fenced: ['fenced-undecided'],
+  'fenced-undecided': [],
+}
+
+/** The state of a producer's transactions. It sends nothing, and asserts each transition. */
+export class TransactionState {
+  private current: TransactionPhase = 'needs-epoch'
+  /** The requests of the latest transaction. Each transaction has its own object, which also identifies it. */
+  private requests = { writes: 0, commits: 0 }
+
+  get phase(): TransactionPhase {
+    return this.current
+  }
+
+  /** Whether records and offsets may be sent to the cluster. */
+  get isWritable(): boolean {
+    return this.current === 'open' || this.current === 'flushing'
+  }
+
+  get isFenced(): boolean {
+    return this.current === 'fenced' || this.current === 'fenced-undecided'
+  }
+
+  /** Whether the last transaction may or may not be committed. */
+  get isUndecided(): boolean {
+    return this.current === 'committing' || this.current === 'fenced-undecided'
+  }
+
+  /** If the commit was sent more than once, a rejection does not prove that no attempt succeeded. */
+  get wasCommitRetried(): boolean {
+    return this.requests.commits > 1
+  }
+
+  moveTo(next: TransactionPhase): void {
+    assert(TRANSITIONS[this.current].includes(next), `a transaction cannot go from ${this.current} to ${next}`)
+    this.current = next
+  }
+
+  /** Opens a transaction. The returned function is true until the next one opens, because an application can keep a transaction beyond its end. */
+  open(): () => boolean {
+    this.moveTo('open')
+    const requests = (this.requests = { writes: 0, commits: 0 })
+    return () => this.requests === requests
+  }
+
+  /** Called before a request of the transaction is sent. */
+  count(kind: 'writes' | 'commits'): void {
+    this.requests[kind]++
+  }
+
+  /** Has no effect once the transaction is decided. */
+  fail(): void {
+    if (this.isWritable) this.moveTo('failed')
+  }
+
+  /** Commits a transaction that has flushed, and aborts one that has failed. An earlier decision stands. */
+  decide(): void {
+    if (this.current !== 'flushing' && this.current !== 'failed') return
+    if (this.requests.writes === 0) this.moveTo('ready')
+    else this.moveTo(this.current === 'flushing' ? 'committing' : 'aborting')
+  }
+}
