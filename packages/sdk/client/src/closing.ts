@@ -33,6 +33,7 @@ export class CloseLimit {
   /** Aborts whatever is still running. */
   private readonly expire: (timeoutMs: number) => void
   private readonly timers = new Set<ClientTimer>()
+  private fallback: ClientTimer | null = null
   private isOver = false
 
   constructor(world: ClientWorld, expire: (timeoutMs: number) => void) {
@@ -40,19 +41,34 @@ export class CloseLimit {
     this.expire = expire
   }
 
-  /** The earliest deadline applies. */
+  /** Whether a caller has set a deadline. */
+  get isExplicit(): boolean {
+    return this.timers.size > 0
+  }
+
+  /** Sets a caller's deadline. The earliest one applies, and it replaces the default. */
   add(timeoutMs: number): void {
     if (this.isOver) return
-    const late = (): void => {
-      this.end()
-      this.expire(timeoutMs)
-    }
-    this.timers.add(this.world.after(timeoutMs, late))
+    this.fallback?.cancel()
+    this.timers.add(this.start(timeoutMs))
+  }
+
+  /** Sets the deadline that applies for as long as no caller sets one. */
+  addDefault(timeoutMs: number): void {
+    if (!this.isOver && !this.isExplicit) this.fallback ??= this.start(timeoutMs)
   }
 
   /** The close has completed. */
   end(): void {
     this.isOver = true
+    this.fallback?.cancel()
     for (const timer of this.timers) timer.cancel()
+  }
+
+  private start(timeoutMs: number): ClientTimer {
+    return this.world.after(timeoutMs, () => {
+      this.end()
+      this.expire(timeoutMs)
+    })
   }
 }

@@ -129,8 +129,8 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
 
   private async begin(): Promise<void> {
     const { cluster, pool, signal, reading } = this
-    const { assign, until, committedOnly } = this.options
-    const rules = { pool, signal, committedOnly, untilEnd: until === 'end' }
+    const { assign, until, committedOnly, onOutOfRange } = this.options
+    const rules = { pool, signal, committedOnly, onOutOfRange, untilEnd: until === 'end' }
     const starts = await startPositions(cluster, assign, rules).catch(rethrowNeeding('read'))
     for (const { place, terms } of starts) reading.add(place, terms)
     this.hasStarted = true

@@ -1,7 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
 import { responseError } from '../cluster/check-response.ts'
-import { EARLIEST, LATEST, listOffsets, type OffsetOptions, readingRanges } from '../cluster/list-offsets.ts'
+import { EARLIEST, LATEST, listOffsets, type OffsetOptions } from '../cluster/list-offsets.ts'
 import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, mayContinue, ProtocolError } from '../errors.ts'
@@ -13,6 +13,7 @@ import { type FetchPosition, fetchRecords, type FetchSettings } from './fetch-re
 import { FOLLOWING, type Lease, UNCERTAIN } from './lease.ts'
 import type { Reading, ReadingContext } from './reading.ts'
 import type { FetchPlan } from './scheduler.ts'
+import { findRanges } from './start-positions.ts'
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 type Asked = FetchPosition & { readonly lease: Lease }
@@ -205,7 +206,8 @@ export class Fetcher {
     if (cluster.isReplaced({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
     if (!lease.isLive || owner.state !== 'reading') return
     // An unclean election has truncated the log: all that remains was read. Without an id it may be a different topic.
-    const isShorter = !isRecreated && topicId !== ZERO_UUID && lease.queue.fetched.offset > last.offset
+    const isShorter =
+      !isRecreated && topicId !== ZERO_UUID && lease.wasInLog && lease.queue.fetched.offset > last.offset
     const offset = truncatedTo ?? (isShorter ? last : first).offset
     const end = !terms.untilEnd ? terms.end : isRecreated ? last.offset : Math.min(terms.end, last.offset)
     owner.renew({ topicId, start: { offset, epoch: -1 }, search: null, end })
@@ -219,8 +221,9 @@ export class Fetcher {
 
   private async findStart(lease: Lease, rules: OffsetOptions): Promise<void> {
     const { topic, partition, terms } = lease
-    const starts = [{ topic, partition, from: terms.search as StartPosition }]
-    const ranges = await readingRanges(this.place.cluster, starts, { ...rules, untilEnd: terms.untilEnd })
+    const starts = [{ topic, partition, from: terms.search as StartPosition, to: terms.end }]
+    const { onOutOfRange } = this.rules
+    const ranges = await findRanges(this.place.cluster, starts, { ...rules, onOutOfRange, untilEnd: terms.untilEnd })
     const { start: offset, end } = ranges[0] as ReadingRange
     if (lease.isLive) lease.owner.renew({ start: { offset, epoch: -1 }, search: null, end: Math.min(terms.end, end) })
   }
@@ -245,10 +248,11 @@ export class Fetcher {
     lease.isUnreadable = error instanceof KafkaError && error.code === ErrorCode.KAFKA_STORAGE_ERROR
     // The group revokes the partitions of a deleted topic on its own.
     const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
-    const timeoutMs =
-      isUnknown && group === null ? Math.min(cluster.options.retryTimeoutMs, giveUpAfterMs) : giveUpAfterMs
+    if (!isUnknown || lease.failures === 0) lease.unknownSince = null
+    if (isUnknown && group === null) lease.unknownSince ??= now
+    const isDeleted = now - (lease.unknownSince ?? now) > cluster.options.retryTimeoutMs
     const continues = (isUnknown && group !== null) || mayContinue(error)
-    if (!continues || now - lease.failingSince > timeoutMs) return this.fail(error)
+    if (!continues || isDeleted || now - lease.failingSince > giveUpAfterMs) return this.fail(error)
     lease.notBefore = now + backoff(cluster.retryPolicy(), lease.failures++)
     this.refresher.ask(lease.topic)
   }

@@ -1,5 +1,6 @@
 import type { StartPosition } from '../cluster/list-offsets.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
+import { LeaderEpochs } from './leader-epochs.ts'
 import { type Budget, type Position, RecordQueue } from './queue.ts'
 
 /** The placeholder for an unknown committed offset. It equals no real offset, so the next commit is always sent. */
@@ -46,6 +47,8 @@ export class Lease {
   notBefore = 0
   failures = 0
   failingSince: number | null = null
+  /** Since when every failure has said that the topic does not exist. */
+  unknownSince: number | null = null
   /** The last failure was a storage error. A broker sends empty responses while it retries its remote storage, so these do not end it. */
   isUnreadable = false
   /** The leader at the last attempt. */
@@ -55,7 +58,7 @@ export class Lease {
     this.owner = owner
     this.terms = terms
     this.topicId = terms.topicId
-    this.queue = new RecordQueue(terms.start, budget)
+    this.queue = new RecordQueue(terms.start, budget, owner.epochs)
   }
 
   get topic(): string {
@@ -64,6 +67,12 @@ export class Lease {
 
   get partition(): number {
     return this.owner.partition
+  }
+
+  /** Whether this log is known to have reached the fetch position. An offset that was only given to the consumer may belong to any log. */
+  get wasInLog(): boolean {
+    const { offset } = this.queue.fetched
+    return offset > this.terms.start.offset || offset <= this.logEnd
   }
 
   /** Whether it is the current lease of a partition that the consumer still owns. */
@@ -93,8 +102,12 @@ export class Ownership implements TopicPartition {
   committed = UNCERTAIN
   /** Offsets below this belong to an earlier ownership: other members have consumed past them. */
   lowest = 0
+  /** How far earlier ownerships had come when they were lost. The cluster may have been restored to an earlier point since. */
+  lostAt = 0
+  epochs = new LeaderEpochs()
   /** The first offset dispatched since the last transaction; null if there is none. */
   unsettled: Position | null = null
+  private reachedEarlier = 0
   private readonly budget: Budget
   private readonly losing = new AbortController()
 
@@ -114,9 +127,21 @@ export class Ownership implements TopicPartition {
     return this.state !== 'released' && this.state !== 'lost'
   }
 
+  /** The highest position of its leases, including the records in progress. */
+  get reached(): number {
+    return Math.max(this.reachedEarlier, this.lease.queue.begun, this.lease.queue.handled)
+  }
+
+  /** Whether an offset that the application commits must have come from an earlier ownership. */
+  isStale(offset: number): boolean {
+    return offset < this.lowest || (offset > this.reached && offset <= this.lostAt)
+  }
+
   /** Replaces the lease, and discards its records. Omitted terms are kept. */
   renew(changed: Partial<Terms>): void {
     const old = this.lease
+    this.reachedEarlier = this.reached
+    if ((changed.topicId ?? old.topicId) !== old.topicId) this.epochs = new LeaderEpochs()
     old.queue.discard()
     this.lease = new Lease(this, { ...old.terms, topicId: old.topicId, ...changed }, this.budget)
     this.lowest = Math.min(this.lowest, this.lease.queue.handled)

@@ -1,5 +1,6 @@
 import type { BatchReader } from '../records/batch-reader.ts'
 import type { ConsumedRecord } from '../records/record.ts'
+import type { LeaderEpochs } from './leader-epochs.ts'
 
 /** A position in a log. */
 export interface Position {
@@ -21,11 +22,11 @@ export interface Budget {
 export interface Entry {
   /** Empty for control records and gaps, and when they are done. */
   records: ConsumedRecord[]
-  readonly count: number
+  count: number
   /** The position after them. */
   next: number
   readonly epoch: number
-  readonly bytes: number
+  bytes: number
   isDone: boolean
   /** Set if records with the same key are handled in order. */
   key: string | null
@@ -66,18 +67,21 @@ export class RecordQueue {
   /** For each key with an entry that is not done: those that wait behind it. */
   readonly lines = new Map<string, Entry[]>()
   private budget: Budget
+  private readonly epochs: LeaderEpochs
   private readonly chunks: BatchReader[] = []
   /** `bytes` counts those not yet attributed to an entry. */
   private batch = { records: NONE, next: 0, epoch: -1, bytes: 0 }
   private at = 0
   private handledEpoch: number
 
-  constructor(start: Position, budget: Budget) {
+  constructor(start: Position, budget: Budget, epochs: LeaderEpochs) {
     this.fetched = start
     this.handled = start.offset
     this.handledEpoch = start.epoch
     this.epochStart = start.offset
     this.budget = budget
+    this.epochs = epochs
+    epochs.add(start.epoch, start.offset - 1, start.offset)
   }
 
   get position(): Position {
@@ -110,6 +114,7 @@ export class RecordQueue {
       const records = chunk.read()
       if (chunk.done) this.chunks.shift()
       if (chunk.epoch !== this.batch.epoch) this.epochStart = from
+      this.epochs.add(chunk.epoch, from, chunk.next)
       const bytes = records.length === 0 ? 0 : chunk.recordBytes + records.length * RECORD_BYTES
       this.batch = { records, next: chunk.next, epoch: chunk.epoch, bytes }
       this.at = 0
@@ -135,6 +140,20 @@ export class RecordQueue {
     this.entries.push(entry)
     this.budget.entryBytes += entry.bytes
     return entry
+  }
+
+  /** Keeps the first `count` records of the newest entry, which has the rest of its batch. The others become the open batch again. */
+  shorten(entry: Entry, count: number): void {
+    const { records, next, epoch, bytes } = entry
+    if (count === records.length) return
+    entry.records = records.slice(0, count)
+    entry.count = count
+    entry.bytes = entry.records.reduce((sum, record) => sum + sizeOf(record), 0)
+    entry.next = (records[count - 1] as ConsumedRecord).offset + 1
+    this.begun = entry.next
+    this.batch = { records, next, epoch, bytes: bytes - entry.bytes }
+    this.at = count
+    this.budget.entryBytes -= this.batch.bytes
   }
 
   /** The same as `done` and `cut(1)`, but faster, because the entry is reused. False unless it is the only one, and two more records follow in its batch. */

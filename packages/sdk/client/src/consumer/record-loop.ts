@@ -4,7 +4,7 @@ import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
 import type { Lease } from './lease.ts'
 import type { Reading } from './reading.ts'
-import { mayDispatch, type Task } from './scheduler.ts'
+import type { Task } from './scheduler.ts'
 
 /** What a loop shares with its consumer. */
 export interface LoopContext<K, V> {
@@ -42,25 +42,53 @@ export class RecordLoop<K, V> {
     return this.iterate(() => this.nextRecord())
   }
 
-  batches(): AsyncIterator<Batch<K, V>, undefined> {
+  /**
+   * A batch ends before a record that cannot be decoded, so that record has its turn after the earlier ones are handled, as in a loop over records. With
+   * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset.
+   */
+  batches({ yieldsSkipped = false } = {}): AsyncIterator<Batch<K, V>, undefined> {
     this.place.reading.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop' }
-    return this.iterate(() => this.batchOf(this.nextTask()))
+    return this.iterate(() => {
+      const task = this.nextTask()
+      if (task === null) return null
+      const records = this.decodeBatch(task)
+      if (!(records instanceof DecodingError)) return this.handed(task, records)
+      return this.skip(task, records, yieldsSkipped ? [] : null)
+    })
   }
 
-  /** Another batch, if one is buffered, optionally `only` of one lease. The earlier ones are treated as handled, but hold their partitions until the loop requests the next one. */
-  joinBatch(only?: Lease): Ready<Batch<K, V>> {
+  /**
+   * Another batch, if one is buffered, optionally `only` of one lease; empty for a skipped record. The earlier ones are treated as handled, but hold their
+   * partitions until the loop requests the next one.
+   */
+  async joinBatch(only?: Lease): Promise<Batch<K, V> | null> {
+    const { reading, decoder } = this.place
     if (this.current !== null) {
-      this.place.reading.pass(this.current)
+      reading.pass(this.current)
       this.joined.push(this.current)
     }
     this.current = null
-    return this.batchOf(this.place.reading.take(only))
+    const task = reading.take(only)
+    if (task === null) return null
+    const records = this.decodeBatch(task)
+    if (!(records instanceof DecodingError)) return this.handed(task, records)
+    // With `only`, the earlier records have yet to reach the application. And a record may stop the consumer only after they are committed.
+    const isSkipped =
+      only === undefined &&
+      (await decoder.undecodable(records).then(
+        () => true,
+        () => false,
+      ))
+    if (isSkipped) return this.handed(task, [])
+    reading.end(task, 0)
+    return null
   }
 
-  private batchOf(task: Task | null): Ready<Batch<K, V>> {
-    if (task === null) return null
-    const records = this.place.decoder.decodeAll(task.entry.records)
-    return records instanceof Promise ? this.afterUndecodable(task, records) : this.handed(task, records)
+  /** Shortens a task to the records that can be decoded, or to one that cannot. */
+  private decodeBatch({ lease, entry }: Task): Batch<K, V> | DecodingError {
+    const records = this.place.decoder.decodePrefix(entry.records)
+    lease.queue.shorten(entry, records instanceof DecodingError ? 1 : records.length)
+    return records
   }
 
   private nextRecord(): Ready<ConsumedRecord<K, V>> {
@@ -73,8 +101,7 @@ export class RecordLoop<K, V> {
     const record = decoder.decode(task.entry.records[0] as ConsumedRecord)
     if (!(record instanceof DecodingError)) return this.handed(task, record)
     this.current = null
-    const nothing = decoder.undecodable(record).then(() => [])
-    return this.afterUndecodable(task, nothing).then(() => null)
+    return this.skip<never>(task, record, null)
   }
 
   private nextTask(): Task | null {
@@ -96,16 +123,13 @@ export class RecordLoop<K, V> {
     reading.end(task)
   }
 
-  /** Waits until the application has handled undecodable records. Meanwhile it may have paused, closed or seeked. */
-  private async afterUndecodable(task: Task, others: Promise<Batch<K, V>>): Promise<Batch<K, V> | null> {
-    const { reading } = this.place
-    const { lease, entry } = task
+  /** Lets `onUndecodable` handle a record, or stops the consumer. Unless it is null, the loop gets `substitute` for the record. */
+  private async skip<T>(task: Task, cause: DecodingError, substitute: T | null): Promise<T | null> {
+    const { reading, decoder } = this.place
     try {
-      const records = await others
-      const isWanted = lease.isLive && lease.owner.state === 'reading' && mayDispatch(lease.owner)
-      if (isWanted && records.length > 0) return this.handed(task, records)
-      if (isWanted || (entry.count === 1 && records.length === 0)) this.finish(task)
-      else reading.end(task, 0)
+      await decoder.undecodable(cause)
+      if (substitute !== null) return this.handed(task, substitute)
+      this.finish(task)
     } catch (error) {
       reading.failed(task, error)
     }

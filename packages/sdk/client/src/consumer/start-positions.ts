@@ -1,8 +1,16 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type OffsetOptions, type ReadingRange, readingRanges, type StartPosition } from '../cluster/list-offsets.ts'
+import {
+  LATEST,
+  listOffsets,
+  type OffsetOptions,
+  type ReadingRange,
+  readingRanges,
+  type StartPosition,
+} from '../cluster/list-offsets.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
+import type { FetchSettings } from './fetch-requests.ts'
 import { FOLLOWING, type Terms } from './lease.ts'
 import type { Assignment } from './options.ts'
 
@@ -14,7 +22,7 @@ interface Start {
 }
 
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
-type StartOptions = OffsetOptions & { readonly untilEnd: boolean }
+type StartOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'> & { readonly untilEnd: boolean }
 
 /** How long partitions with a leader wait for those whose leader does not respond. */
 const OTHERS_WAIT_MS = 3_000
@@ -77,11 +85,36 @@ async function locate(cluster: Cluster, starts: readonly Start[], rules: StartOp
 }
 
 async function find(cluster: Cluster, starts: readonly Start[], rules: StartOptions): Promise<readonly Start[]> {
-  const froms = starts.map(({ place: { topic, partition }, from }) => ({ topic, partition, from }))
-  const ranges = await readingRanges(cluster, froms, rules)
+  const ranges = await findRanges(
+    cluster,
+    starts.map(({ place, from, terms }) => ({ ...place, from, to: terms.end })),
+    rules,
+  )
   for (const [at, one] of starts.entries()) {
     const { start: offset, end } = ranges[at] as ReadingRange
     one.terms = { ...one.terms, start: { offset, epoch: -1 }, search: null, end: Math.min(one.terms.end, end) }
   }
   return starts
+}
+
+/** Like `readingRanges`, but applies `onOutOfRange: 'earliest'` to a start above the end, which is never fetched and so never rejected. */
+export async function findRanges(
+  cluster: Cluster,
+  starts: readonly Required<Assignment>[],
+  options: StartOptions,
+): Promise<readonly ReadingRange[]> {
+  const ranges = [...(await readingRanges(cluster, starts, options))]
+  if (options.onOutOfRange !== 'earliest') return ranges
+  for (const [at, { topic, partition, to }] of starts.entries()) {
+    const { start, end } = ranges[at] as ReadingRange
+    if (start <= end || Number.isFinite(to)) continue
+    // An open transaction keeps `end` below offsets that exist.
+    const [last] = await listOffsets(cluster, [{ topic, partition, timestamp: LATEST }], {
+      ...options,
+      committedOnly: false,
+    })
+    if (last !== undefined && start > last.offset)
+      ranges.splice(at, 1, ...(await readingRanges(cluster, [{ topic, partition, from: 'earliest' }], options)))
+  }
+  return ranges
 }

@@ -28,9 +28,12 @@ import { SubscribedTopics } from './membership/subscribed-topics.ts'
 import { Committer } from './offsets/committer.ts'
 import { GroupStart } from './offsets/group-start.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
-import { currentLag, knownLag } from './offsets/lag.ts'
+import { currentLag, followLag, knownLag } from './offsets/lag.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
+
+/** How the application consumes. `batches()` is a loop, too. */
+type Mode = 'loop' | 'run' | 'transactions'
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
@@ -62,7 +65,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly whenClosed: () => void
   /** Application callbacks that have not completed. */
   private calling = 0
-  private isUsed = false
+  private mode: Mode | null = null
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
     needsCluster(cluster, 'client.consumer({ group, topics })')
@@ -141,7 +144,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumedRecord<K, V>, undefined> {
-    this.begin()
+    this.begin('loop')
     return this.loop.records()
   }
 
@@ -149,7 +152,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   batches(): AsyncIterable<readonly ConsumedRecord<K, V>[]> {
     return {
       [Symbol.asyncIterator]: () => {
-        this.begin()
+        this.begin('loop')
         return this.loop.batches()
       },
     }
@@ -166,7 +169,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second as RecordHandler<K, V>]
     check('consumer.run', RUN_OPTIONS, options)
     check('consumer.run', HANDLER, { handler })
-    this.begin(options.deadLetter)
+    this.begin('run', options.deadLetter)
     this.ending.follow(options.signal)
     const { cluster, reading, decoder, stopped: signal, fail, rethrow: close } = this
     await runHandler({ cluster, group: this.rules.group, reading, decoder, signal, fail, close }, options, handler)
@@ -192,33 +195,40 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     handler: TransactionHandler<K, V, OutK, OutV>,
   ): Promise<void> {
     check('consumer.runInTransactions', HANDLER, { handler })
-    this.rules.commit = 'manual'
+    this.begin('transactions')
     const { progress, loop, stopped: signal } = this
     const { world, tracing } = this.cluster.options
     const traced: typeof handler =
       tracing === null ? handler : (...args) => tracing.process(this.rules.group, args[0], () => handler(...args))
-    await handleInTransactions({ world, loop, batches: this.batches(), progress, signal }, producer, traced)
+    await handleInTransactions({ world, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
   }
 
   /** For `commitOffsets` of a transaction. */
   get progress(): GroupProgress {
+    if (this.mode === 'run')
+      throw refusal(
+        'A transaction cannot commit the offsets of consumer.run, because a record counts as handled only after its handler.',
+        'Use consumer.runInTransactions, or a for await loop.',
+      )
     if (this.rules.commit === 'manual') return this.handledInTransaction
-    throw new MillraceError(
-      'REQUEST_REFUSED',
+    throw refusal(
       'This consumer commits its offsets automatically, not in transactions.',
-      {
-        fix: "Create it with commit: 'manual', or use consumer.runInTransactions.",
-      },
+      "Create it with commit: 'manual', or use consumer.runInTransactions.",
     )
   }
 
   /**
    * Commits all handled records, and the one that the loop is currently handling, unless a callback such as `onRevoke` is running. With `offsets` it commits those instead, for applications with
    * `commit: 'manual'` that store records later. Offsets of lost partitions are skipped. If a partition was assigned to this member again, so are offsets below
-   * the one at which it resumed, because other members have consumed past them; `seek` allows them.
+   * the one at which it resumed, because other members have consumed past them; `seek` allows them. So are offsets from before a loss that it has not reached again.
    */
   async commit(offsets?: readonly NewOffset[]): Promise<void> {
     const { reading, committer } = this
+    if (offsets === undefined && this.mode === 'transactions')
+      throw refusal(
+        'consumer.commit() cannot be used with runInTransactions, because it could commit records whose output is aborted.',
+        'Remove the call: each transaction commits its own offsets.',
+      )
     if (offsets === undefined) {
       // The commit must fail if the group has already assigned the partition of the current record to another member.
       const current = this.calling === 0 ? this.passCurrent() : []
@@ -232,8 +242,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     // The application may have just been notified of the partitions.
     const isKnown = (): boolean => !given.some(([owner]) => isStarting(owner))
     if (!isKnown()) await reading.until(isKnown)
-    const isOwn = ([{ isHeld, lease, lowest }, { offset }]: (typeof given)[number]): boolean =>
-      isHeld && lease.terms.search !== 'committed' && offset >= lowest
+    const isOwn = ([owner, { offset }]: (typeof given)[number]): boolean =>
+      owner.isHeld && owner.lease.terms.search !== 'committed' && !owner.isStale(offset)
     return committer.commitOffsets(given.filter(isOwn))
   }
 
@@ -267,18 +277,20 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await this.close()
   }
 
-  private begin(deadLetter?: string): void {
-    if (this.isUsed)
-      throw new MillraceError('REQUEST_REFUSED', 'This consumer has already been started.', {
-        fix: 'Create another consumer of the same group.',
-      })
-    this.isUsed = true
+  private begin(mode: Mode, deadLetter?: string): void {
+    if (this.mode !== null)
+      throw refusal('This consumer has already been started.', 'Create another consumer of the same group.')
+    this.mode = mode
+    if (mode === 'transactions') this.rules.commit = 'manual'
     if (this.stopped.aborted) return
     this.join(deadLetter).catch((error: unknown) => {
       if (!this.stopped.aborted) this.fail(error)
     })
     if (this.rules.from === 'latest') void this.partitions.commitStarts()
     if (this.rules.commit === 'handled') void this.commitRegularly()
+    const { committedOnly, maxWaitMs } = this.rules
+    const lagOptions = { pool: this.fetches, committedOnly, maxWaitMs, signal: this.stopped }
+    void followLag(this.cluster, () => this.reading.all, lagOptions)
   }
 
   private async join(deadLetter?: string): Promise<void> {
@@ -353,10 +365,16 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private async finishAndLeave(late: AbortSignal): Promise<void> {
     await this.partitions.handOver(this.reading.all)
+    if (this.ending.hasDeadline && this.rules.commit === 'handled')
+      await this.committer.commitUntil(late, this.reading.all)
     if (!late.aborted) this.member.handedOver()
     this.leaving.abort()
     // A JoinGroup that waits for the other members is aborted.
     this.joins.close()
     await this.member.leave()
   }
+}
+
+function refusal(problem: string, fix: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', problem, { fix })
 }

@@ -39,8 +39,8 @@ export class GroupPartitions implements PartitionReading {
   hasLostProgress = false
   private readonly parts: GroupPartitionsParts
   private readonly rules: GroupSettings
-  /** The names of the partitions that this member has owned before. */
-  private readonly earlier = new Set<string>()
+  /** The partitions that this member has owned before, by name, with `lostAt` for their next ownership. */
+  private readonly earlier = new Map<string, number>()
   /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
   private readonly revoking = new WeakMap<Ownership, Promise<unknown>>()
 
@@ -55,6 +55,7 @@ export class GroupPartitions implements PartitionReading {
     const owners = partitions.map((place) => {
       const owner = reading.add(place, { ...FOLLOWING, topicId: ZERO_UUID, search: 'committed' })
       if (this.earlier.has(nameOf(place))) owner.lowest = Number.POSITIVE_INFINITY
+      owner.lostAt = this.earlier.get(nameOf(place)) ?? 0
       return owner
     })
     const resume = async (): Promise<void> => {
@@ -139,7 +140,7 @@ export class GroupPartitions implements PartitionReading {
 
   private remove(owner: Ownership, state: 'released' | 'lost'): void {
     if (owner.isHeld && owner.unsettled !== null) this.hasLostProgress = true
-    this.earlier.add(nameOf(owner))
+    if (owner.isHeld) this.earlier.set(nameOf(owner), Math.max(owner.lostAt, state === 'lost' ? owner.reached : 0))
     this.parts.reading.remove(owner, state)
   }
 

@@ -43,11 +43,21 @@ export class Shutdown {
     this.forgetSignals.push(closeOnAbort(signal, () => void this.close()))
   }
 
-  /** Never rejects. The earliest deadline of all calls applies. */
-  close(timeoutMs: number = CLOSE_MS): Promise<void> {
+  /** Whether the application has said how long the close may take. */
+  get hasDeadline(): boolean {
+    return this.limit.isExplicit
+  }
+
+  /** Never rejects. The earliest deadline of all calls applies, and the default only if none has one. */
+  close(timeoutMs?: number): Promise<void> {
     this.closing ??= this.shutDown()
-    this.drainLimit.add(timeoutMs / 2)
-    this.limit.add(timeoutMs)
+    if (timeoutMs === undefined) {
+      this.drainLimit.addDefault(CLOSE_MS / 2)
+      this.limit.addDefault(CLOSE_MS)
+    } else {
+      this.drainLimit.add(timeoutMs / 2)
+      this.limit.add(timeoutMs)
+    }
     return this.closing
   }
 

@@ -78,16 +78,16 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /**
-   * The records of a batch that can be decoded. Where some cannot, it is a promise, which resolves once the application has handled these as bytes, or
-   * when the consumer stops.
-   */
-  decodeAll(records: readonly ConsumedRecord[]): Decoded<K, V> | Promise<Decoded<K, V>> {
+  /** The records before the first one that cannot be decoded, or its error if it is the very first. */
+  decodePrefix(records: readonly ConsumedRecord[]): Decoded<K, V> | DecodingError {
     if (this.isPlain) return records as Decoded<K, V>
-    const decoded = records.map((record) => this.decode(record))
-    return decoded.some((record) => record instanceof DecodingError)
-      ? this.withoutUndecodable(decoded)
-      : (decoded as Decoded<K, V>)
+    const prefix: ConsumedRecord<K, V>[] = []
+    for (const raw of records) {
+      const record = this.decode(raw)
+      if (record instanceof DecodingError) return prefix.length === 0 ? record : prefix
+      prefix.push(record)
+    }
+    return prefix
   }
 
   /** Resolves when the application has handled the record as bytes. Rejects if there is no `onUndecodable`. */
@@ -95,14 +95,6 @@ export class RecordDecoder<K, V> {
     const { onUndecodable } = this.options
     if (onUndecodable === undefined) throw error
     await onUndecodable(error.record, error)
-  }
-
-  private async withoutUndecodable(records: readonly (ConsumedRecord<K, V> | DecodingError)[]): Promise<Decoded<K, V>> {
-    const left: ConsumedRecord<K, V>[] = []
-    for (const record of records)
-      if (!(record instanceof DecodingError)) left.push(record)
-      else if (!this.rules.signal.aborted) await this.undecodable(record)
-    return left
   }
 
   private *missing(records: readonly ConsumedRecord[]): Generator<Loading, undefined> {

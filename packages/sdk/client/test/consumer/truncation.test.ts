@@ -114,6 +114,42 @@ describe('a group', () => {
     expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([4, 3])
   })
 
+  it('commits explicit offsets with the epoch of their own records', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    new EpochLog(cluster).elect(0, 'a', 'b').elect(2, 'c')
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', ...READER })
+    const epochs = []
+    for await (const { topic, partition, value } of consumer) {
+      if (value !== 'c') continue
+      for (const offset of [2, 3, 9]) {
+        await consumer.commit([{ topic, partition, offset }])
+        epochs.push(group.leaderEpochs.get(PLACE))
+      }
+      break
+    }
+    expect(epochs).toEqual([1, 2, -1])
+  })
+
+  it('continues at the offset of a restored cluster, and does not commit its old position', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'a', 'b', 'lost 1', 'lost 2')
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', ...READER })
+    const seen: unknown[] = []
+    void consumer.run(({ value }) => seen.push(value))
+    await expect.poll(() => seen).toHaveLength(4)
+    cluster.partition(TOPIC, 0).epoch += 100_000
+    log.elect(2)
+    group.committed.set(PLACE, 1)
+    group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
+    await expect.poll(() => seen.slice(4)).toEqual(['b'])
+    await consumer.commit([{ topic: TOPIC, partition: 0, offset: 4 }])
+    expect(group.committed.get(PLACE)).toBe(1)
+    await consumer.commit([{ topic: TOPIC, partition: 0, offset: 2 }])
+    expect(group.committed.get(PLACE)).toBe(2)
+  })
+
   it('goes on at an offset that was copied from another cluster with a higher epoch', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     new EpochLog(cluster).elect(0, 'a', 'b', 'c', 'd')

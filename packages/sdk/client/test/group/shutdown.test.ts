@@ -1,3 +1,4 @@
+import { OffsetCommitApi } from '@millrace/protocol'
 import { encodeBatch, encodeMarker } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { type GroupConsumer, json } from '../../src/index.ts'
@@ -129,4 +130,50 @@ describe('an onRevoke that throws at once', () => {
     await expect(running).rejects.toThrow('the disk is full')
     expect(calls).toBe(1)
   })
+})
+
+describe('the timeout of a close', () => {
+  it.each([
+    { timeouts: [120_000], isAborted: false },
+    { timeouts: [undefined, 120_000, undefined], isAborted: false },
+    { timeouts: [120_000, 20_000], isAborted: true },
+    { timeouts: [undefined], isAborted: true },
+  ])('is the default only if no call has one: $timeouts', async ({ timeouts, isAborted }) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a')
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer(MEMBER)
+    const begun = Promise.withResolvers<AbortSignal>()
+    void consumer.run((_, { signal }) => new Promise(() => begun.resolve(signal)))
+    const signal = await begun.promise
+    for (const timeoutMs of timeouts) void consumer.close(timeoutMs === undefined ? {} : { timeoutMs })
+    await group.heartbeats(1)
+    cluster.time.skip(31_000)
+    expect(signal.aborted).toBe(isAborted)
+  })
+
+  it('also applies to the last commit, instead of the retry timeout', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a')
+    cluster.script(OffsetCommitApi, () => (cluster.time.skip(31_000), 'close'), 4)
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer(MEMBER)
+    await consumer.run(() => void consumer.close({ timeoutMs: NEVER_MS }))
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+})
+
+it('a run in key order stops at an undecodable record only when all earlier ones are handled', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  const records = ['0', '1', 'no JSON'].map((value, at) => ({
+    timestamp: 7,
+    key: Buffer.from(at < 2 ? 'hot' : 'other'),
+    value: Buffer.from(value),
+  }))
+  cluster.append(TOPIC, 0, encodeBatch(records))
+  const group = ScriptedGroup.on(cluster)
+  const consumer = cluster.client().consumer({ ...MEMBER, value: json() })
+  const running = consumer.run({ concurrency: 4, orderBy: 'key' }, () => group.heartbeats(1))
+  await expect(running).rejects.toMatchObject({ name: 'DecodingError', record: { offset: 2 } })
+  expect(group.committed.get(`${TOPIC}/0`)).toBe(2)
 })

@@ -25,6 +25,9 @@ export interface RunContext<K, V> {
   readonly close: () => Promise<void>
 }
 
+/** How often an undecodable record checks whether the earlier ones are handled. */
+const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
+
 /** Calls a handler for the tasks of a reading, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   place: RunContext<K, V>,
@@ -42,6 +45,10 @@ export async function runHandler<K, V>(
   /** Resolves with the time of the next attempt, or with null when the record is in the dead-letter topic. Rejects when there is neither. */
   const afterFailure = async ({ lease, entry }: Task, error: unknown): Promise<number | null> => {
     const { failures, records } = entry
+    // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
+    const isUndecodable = error instanceof DecodingError && error.record === records[0]
+    if (isUndecodable && deadLetters === null && lease.queue.entries[0] !== entry)
+      return world.now() + backoff({ world, ...AWAIT_EARLIER }, failures)
     counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!lease.owner.isHeld || isAccessError(error)) throw error

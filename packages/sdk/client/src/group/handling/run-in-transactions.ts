@@ -6,6 +6,7 @@ import { reactionTo } from '../../error-reactions.ts'
 import { KafkaError, TimeoutError } from '../../errors.ts'
 import type { Producer } from '../../producer/producer.ts'
 import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
+import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
@@ -22,10 +23,11 @@ export type TransactionHandler<K, V, OutK, OutV> = (
 export interface TransactionContext<K, V> {
   readonly world: ClientWorld
   readonly loop: RecordLoop<K, V>
-  readonly batches: AsyncIterable<readonly ConsumedRecord<K, V>[]>
   readonly progress: GroupProgress
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
+  /** Aborted when the consumer no longer waits for the handler, at the deadline of its close at the latest. */
+  readonly closed: AbortSignal
 }
 
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
@@ -38,7 +40,7 @@ const ISOLATION_MS = 10_000
 
 /** Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last commit are redelivered. */
 export async function handleInTransactions<K, V, OutK, OutV>(
-  { world, loop, batches, progress, signal }: TransactionContext<K, V>,
+  { world, loop, progress, signal, closed }: TransactionContext<K, V>,
   producer: Producer<OutK, OutV>,
   handler: TransactionHandler<K, V, OutK, OutV>,
 ): Promise<void> {
@@ -48,7 +50,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   let wanted = 1
   // By partition, because batches of other partitions come between two attempts.
   const attempts = new WeakMap<Ownership, Map<number, number>>()
-  for await (const first of batches) {
+  for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true }) }) {
     const begun: (readonly [Ownership, number])[] = []
     const begin = (owner: Ownership, batch: typeof first): number => {
       const { offset } = batch[0] as ConsumedRecord<K, V>
@@ -63,6 +65,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       const untilMs = world.now() + JOIN_MS
       transaction.commitOffsets({ progress })
       for (let records: typeof first | null = first; records !== null; records = await loop.joinBatch()) {
+        if (records.length === 0 && (world.now() >= untilMs || transaction.signal.aborted)) return
+        if (records.length === 0) continue
         const { lease } = loop.current as Task
         const attempt = begin(lease.owner, records)
         // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
@@ -84,27 +88,23 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       wanted = 1
     }
     try {
-      await producer.transaction(handleAll)
+      await producer.transaction(handleAll, { signal: closed })
       for (const [owner, offset] of begun) attempts.get(owner)?.delete(offset)
       failures = 0
     } catch (error) {
       failedAt = world.now()
       wanted = 1
       if (isUndecided(error)) {
-        await settled(producer, error, { world, signal })
+        await settled(producer, error, { world, signal: closed })
         continue
       }
       // Even if the transaction could not begin.
       progress.aborted()
+      if (closed.aborted) continue
       if (isAccessError(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
-}
-
-/** Whether the outcome of the commit is unknown. */
-function isUndecided(error: unknown): error is Error {
-  return (error as { readonly maybeCommitted?: boolean } | null)?.maybeCommitted === true
 }
 
 /**

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isRetriable } from '@millrace/base'
 import { responseError } from '../../cluster/check-response.ts'
 import type { NewOffset } from '../../cluster/committed-offsets.ts'
 import { type Ownership, UNCERTAIN } from '../../consumer/lease.ts'
@@ -59,6 +59,12 @@ export class Committer {
     return this.inOrder(() => this.handledIn(owners))
   }
 
+  /** Like `commit`, but outlasts the client's retry timeout: it gives up only at the signal, or after a permanent error. Never rejects. */
+  async commitUntil(signal: AbortSignal, owners: readonly Ownership[]): Promise<void> {
+    while (!signal.aborted && (await this.commit(owners).then(() => false, isRetriable)))
+      await sleep(this.parts.world, RETRY_MS, signal)
+  }
+
   /** Commits the group's start offsets, unless another commit comes first: what is handled after that may belong to a transaction. */
   commitStarts(owners: readonly Ownership[]): Promise<void> {
     return this.inOrder(() => this.handledIn(owners.filter(({ mustCommitStart }) => mustCommitStart)))
@@ -67,7 +73,12 @@ export class Committer {
   /** Commits these offsets, regardless of what was handled, unless their topics are recreated meanwhile. */
   commitOffsets(given: readonly (readonly [Ownership, NewOffset])[]): Promise<void> {
     const offsets = given.map(([owner, { offset, metadata }]) => ({
-      open: { ...this.placeOf(owner), offset, ...(metadata === undefined ? {} : { metadata }) },
+      open: {
+        ...this.placeOf(owner),
+        offset,
+        batchEpoch: owner.epochs.before(offset),
+        ...(metadata === undefined ? {} : { metadata }),
+      },
       isNew: () => owner.committed !== offset || metadata !== undefined,
     }))
     return this.inOrder(() =>

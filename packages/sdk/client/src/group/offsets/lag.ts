@@ -2,9 +2,12 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { LATEST, listOffsets, type OffsetOptions } from '../../cluster/list-offsets.ts'
 import type { Ownership } from '../../consumer/lease.ts'
 import type { ConsumerLag } from '../../telemetry/metrics.ts'
+import { sleep } from '../../world.ts'
 
 /** Fetch responses report the end offset. If none has arrived for this long, because nothing is fetched, the broker is queried. */
 const MAX_AGE_MS = 5_000
+
+type LagOptions = OffsetOptions & { readonly maxWaitMs: number }
 
 /** The lag according to the last responses. Partitions without one are omitted. */
 export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
@@ -15,11 +18,29 @@ export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
     })
 }
 
+/** Keeps `knownLag` current for partitions that are paused, stuck or short of memory, until the signal is aborted. Never rejects. */
+export async function followLag(
+  cluster: Cluster,
+  owners: () => readonly Ownership[],
+  options: LagOptions,
+): Promise<void> {
+  for (;;) {
+    await sleep(cluster.world, MAX_AGE_MS, options.signal)
+    if (options.signal.aborted) return
+    // A leader that does not respond must not freeze the lag of the others. Fetches report the errors.
+    const idle = owners().filter(({ lease }) => !lease.isAsking)
+    const byLeader = Map.groupBy(idle, ({ topic, partition }) => cluster.leader(topic, partition))
+    await Promise.allSettled(
+      Array.from(byLeader.values(), (own) => currentLag(cluster, own, { ...options, timeoutMs: MAX_AGE_MS })),
+    )
+  }
+}
+
 /** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not respond. */
 export async function currentLag(
   cluster: Cluster,
   owners: readonly Ownership[],
-  rules: OffsetOptions & { readonly maxWaitMs: number },
+  rules: LagOptions,
 ): Promise<readonly ConsumerLag[]> {
   const oldest = cluster.world.now() - rules.maxWaitMs - MAX_AGE_MS
   const old = owners

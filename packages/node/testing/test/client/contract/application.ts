@@ -1,0 +1,144 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type Client,
+  type CloseOptions,
+  type ConsumedRecord,
+  type GroupConsumer,
+  type GroupConsumerOptions,
+  json,
+  type RunOptions,
+} from '@millrace/client'
+
+/** The columns of the contract. */
+export const MODES = ['for await', 'run', 'batches()', 'runInTransactions', 'Queue'] as const
+export type Mode = (typeof MODES)[number]
+
+export const UNDECODABLE = 'no JSON'
+/** Longer than a session, which a group waits out if a member could not leave. */
+const TIMEOUT_MS = 100_000
+
+export type NumberRecord = ConsumedRecord<Uint8Array, number>
+/** Loops have no signal. */
+export type Handler = (records: readonly NumberRecord[], signal?: AbortSignal) => unknown
+export type InstanceOptions = Partial<GroupConsumerOptions<Uint8Array, number>> & { readonly run?: RunOptions }
+
+export interface Instance {
+  /** Null for a queue. */
+  readonly consumer: GroupConsumer<Uint8Array, number> | null
+  /** Resolves with the error that has stopped it, or with null. */
+  readonly ended: Promise<Error | null>
+  close(options?: CloseOptions): Promise<void>
+}
+
+/** An application that consumes numbers in one of the modes. Its topic and its group have its name. Transactions copy each number to a second topic. */
+export class Application {
+  readonly client: Client
+  readonly mode: Mode
+  readonly name: string
+  private readonly outputTopic: string
+  private started = 0
+
+  constructor(client: Client, mode: Mode, name: string) {
+    this.client = client
+    this.mode = mode
+    this.name = name
+    this.outputTopic = `${name}-output`
+  }
+
+  async createTopics(partitions = 1): Promise<void> {
+    await this.client.admin.createTopics(this.topics.map((name) => ({ name, partitions })))
+  }
+
+  async deleteTopics(): Promise<void> {
+    await this.client.admin.deleteTopics(this.topics)
+  }
+
+  async write(batches: readonly (readonly (number | string)[])[], partition = 0): Promise<void> {
+    await using producer = this.client.producer()
+    for (const batch of batches)
+      await producer.sendAll(
+        batch.map((value) => ({ topic: this.name, partition, key: String(Number(value) % 3), value: String(value) })),
+      )
+  }
+
+  start(handle: Handler, { run = {}, ...options }: InstanceOptions = {}): Instance {
+    const { client, name } = this
+    const { onUndecodable } = options
+    const common = { group: name, topics: [name], value: json<number>(), ...(onUndecodable && { onUndecodable }) }
+    if (this.mode === 'Queue') {
+      const queue = client.queue(common)
+      const { concurrency = 1, retry = { attempts: 2, delayMs: 1 } } = run
+      const running = queue.run({ concurrency, retry }, (record, { signal }) => handle([record], signal))
+      return { consumer: null, ended: outcome(running), close: (how) => queue.close(how) }
+    }
+    const consumer = client.consumer({ ...common, commitIntervalMs: 20, maxWaitMs: 50, ...options })
+    return { consumer, ended: outcome(this.consume(consumer, handle, run)), close: (how) => consumer.close(how) }
+  }
+
+  /** The group's offset, once no transaction is changing it; 0 if it has none. */
+  async committed(partition = 0): Promise<number> {
+    const { groups, shareGroups } = this.client.admin
+    if (this.mode === 'runInTransactions')
+      await until(
+        'the offsets are stable',
+        async () => !(await groups.markedOffsets([this.name])).flat().some(({ isPending }) => isPending),
+      )
+    const offsets = await (this.mode === 'Queue' ? shareGroups : groups).offsets(this.name)
+    return Math.max(0, offsets.find((one) => one.partition === partition)?.offset ?? 0)
+  }
+
+  untilCommitted(offset: number): Promise<void> {
+    return until(`offset ${offset} is committed`, async () => (await this.committed()) === offset)
+  }
+
+  /** Rejects while the group has members. */
+  moveOffset(offset: number, partition = 0): Promise<void> {
+    const { groups, shareGroups } = this.client.admin
+    return (this.mode === 'Queue' ? shareGroups : groups).alterOffsets(this.name, [
+      { topic: this.name, partition, offset },
+    ])
+  }
+
+  /** What transactions have committed. */
+  async output(): Promise<readonly (number | null)[]> {
+    const consumer = this.client.consumer({
+      assign: [{ topic: this.outputTopic }],
+      until: 'end',
+      value: json<number>(),
+    })
+    return Array.fromAsync(consumer, ({ value }) => value)
+  }
+
+  private get topics(): readonly string[] {
+    return this.mode === 'runInTransactions' ? [this.name, this.outputTopic] : [this.name]
+  }
+
+  private async consume(consumer: GroupConsumer<Uint8Array, number>, handle: Handler, run: RunOptions): Promise<void> {
+    if (this.mode === 'for await') for await (const record of consumer) await handle([record])
+    else if (this.mode === 'batches()') for await (const records of consumer.batches()) await handle(records)
+    else if (this.mode === 'run') await consumer.run(run, (record, { signal }) => handle([record], signal))
+    else {
+      await using producer = this.client.producer({ transactionalId: `${this.name}-${this.started++}` })
+      await consumer.runInTransactions(producer, (records, transaction, { signal }) => {
+        const copies = records.map(({ value }) => ({ topic: this.outputTopic, value: String(value) }))
+        void transaction.sendAll(copies)
+        return handle(records, signal)
+      })
+    }
+  }
+}
+
+export function outcome(running: Promise<unknown>): Promise<Error | null> {
+  return running.then(
+    () => null,
+    (error: Error) => error,
+  )
+}
+
+export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + TIMEOUT_MS
+  while (!(await holds())) {
+    if (performance.now() > deadline) throw new Error(`timed out waiting until ${what}`)
+    await sleep(20)
+  }
+}

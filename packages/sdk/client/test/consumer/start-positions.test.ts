@@ -1,0 +1,29 @@
+import { ErrorCode } from '@millrace/base'
+import { FetchApi } from '@millrace/protocol'
+import { expect, it } from 'vitest'
+import { fetched } from '../fake-answers.ts'
+import { FakeCluster } from '../fake-cluster.ts'
+import { take, text, TOPIC } from './reading.ts'
+
+it.each([{}, { until: 'end' as const }])(
+  "a start above the log follows onOutOfRange: 'earliest' with %j",
+  async (options) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a', 'b')
+    const assign = [{ topic: TOPIC, from: { offset: 50 } }]
+    const consumer = cluster.client().consumer({ assign, onOutOfRange: 'earliest', ...options })
+    expect((await take(consumer, 2)).map(text)).toEqual(['a', 'b'])
+  },
+)
+
+it('an outage between two reports of an unknown topic does not count as time for which it was deleted', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  cluster.write(TOPIC, 0, 'a')
+  const partitions = [fetched(0, ErrorCode.UNKNOWN_TOPIC_ID)]
+  const responses = [{ topic: '', topicId: cluster.topics.get(TOPIC)?.topicId ?? '', partitions }]
+  const unknown = { throttleTimeMs: 0, errorCode: 0, sessionId: 0, nodeEndpoints: [], responses }
+  cluster.script(FetchApi, () => unknown)
+  cluster.script(FetchApi, () => (cluster.time.skip(60_000), 'close'))
+  cluster.script(FetchApi, () => unknown)
+  expect((await take(cluster.client().consumer({ assign: [{ topic: TOPIC }] }), 1)).map(text)).toEqual(['a'])
+})
