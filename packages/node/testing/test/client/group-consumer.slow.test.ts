@@ -263,10 +263,11 @@ describe('a consumer in a group', () => {
     }
     expect(orders).toEqual([1, 2, null])
     expect(undecodable).toEqual(['no JSON'])
+    const batches: unknown[] = []
     for await (const batch of client.consumer({ ...options, group: `${topic}-batches` }).batches()) {
-      expect(batch.map(({ value }) => value?.id)).toEqual([1, 2, undefined])
-      break
+      if (batches.push(batch.map(({ value }) => value?.id)) === 2) break
     }
+    expect(batches).toEqual([[1], [2, undefined]])
     const { onUndecodable: _, ...strict } = { ...options, group: `${topic}-strict` }
     const read: number[] = []
     const reading = client.consumer(strict).run(({ value }) => read.push(value?.id ?? 0))
