@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Properties;
+import java.util.Scanner;
 import java.util.Set;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.serialization.Serde;
@@ -36,7 +37,7 @@ import org.apache.kafka.streams.processor.api.Record;
 
 /**
  * The queries of packages/sdk/streams/test/nexmark/queries.ts with Kafka Streams: the same steps, formats and guarantees. Reads the topic "events" and writes to "out".
- * Arguments: APPLICATION QUERY STATE_FOLDER BOOTSTRAP.
+ * Arguments: STATE_FOLDER BOOTSTRAP. A line "APPLICATION QUERY" on standard input starts a query, and the next line stops it.
  */
 public class Nexmark {
   @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "type")
@@ -85,10 +86,21 @@ public class Nexmark {
   static final Serde<Long> LONG = json(Long.class);
 
   public static void main(String[] args) {
+    Scanner input = new Scanner(System.in);
+    while (input.hasNextLine()) {
+      String[] words = input.nextLine().split(" ");
+      KafkaStreams streams = start(words[0], words[1], args[0], args[1]);
+      input.nextLine();
+      streams.close();
+      System.out.println("stopped");
+    }
+  }
+
+  static KafkaStreams start(String application, String query, String stateDir, String bootstrap) {
     Properties config = new Properties();
-    config.put(StreamsConfig.APPLICATION_ID_CONFIG, args[0]);
-    config.put(StreamsConfig.STATE_DIR_CONFIG, args[2]);
-    config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[3]);
+    config.put(StreamsConfig.APPLICATION_ID_CONFIG, application);
+    config.put(StreamsConfig.STATE_DIR_CONFIG, stateDir);
+    config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap);
     config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
     config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
     config.put(StreamsConfig.NUM_STREAM_THREADS_CONFIG, 1);
@@ -99,13 +111,13 @@ public class Nexmark {
     config.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
 
     StreamsBuilder builder = new StreamsBuilder();
-    build(args[1], builder);
+    build(query, builder);
     KafkaStreams streams = new KafkaStreams(builder.build(), config);
     streams.setStateListener((now, before) -> {
       if (now == KafkaStreams.State.RUNNING) System.out.println("running");
     });
-    Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
     streams.start();
+    return streams;
   }
 
   static void build(String query, StreamsBuilder builder) {

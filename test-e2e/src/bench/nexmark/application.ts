@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import type { System } from './systems.ts'
 
 const TIMEOUT_MS = 180_000
 /** How much of its output is included in errors. */
@@ -13,13 +14,15 @@ export async function killApplications(): Promise<void> {
   await Promise.all(Array.from(running, (application) => application.kill()))
 }
 
-/** The process that runs a query. */
+/** The process that runs the queries of one system, one at a time, so that its compiled code stays. */
 export class Application {
+  readonly system: System['name']
   private readonly child: ChildProcess
   private output = ''
 
-  constructor([command, ...args]: readonly [string, ...string[]]) {
-    this.child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  constructor({ name, command: [command, ...args] }: System, stateDir: string, bootstrap: string) {
+    this.system = name
+    this.child = spawn(command, [...args, stateDir, bootstrap])
     for (const stream of [this.child.stdout, this.child.stderr])
       stream?.on('data', (chunk: Buffer) => void (this.output += chunk.toString()))
     running.add(this)
@@ -30,8 +33,15 @@ export class Application {
   }
 
   /** Resolves when it reads events. */
-  async running(): Promise<void> {
+  async start(name: string, query: string): Promise<void> {
+    this.output = ''
+    this.child.stdin?.write(`${name} ${query}\n`)
     await this.reached('started', () => (this.output.includes('running') ? true : null))
+  }
+
+  async stop(): Promise<void> {
+    this.child.stdin?.write('stop\n')
+    await this.reached('stopped', () => (/^stopped$/m.test(this.output) ? true : null))
   }
 
   /** Waits until `look` returns something. Rejects if the application exits first, or takes too long. */

@@ -1,25 +1,28 @@
 // The speed of NEXMark's queries on a cluster, beside Kafka Streams on the same cluster. All results are compared with those of plain code.
 // Takes some minutes. Needs Java and KAFKA_LIBS for the comparison.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Client, createClient, json } from '@millrace/client'
 import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { killApplications } from './application.ts'
+import { Application, killApplications } from './application.ts'
 import { CLOSING, measure, type Measured } from './measure.ts'
 import { picture } from './picture.ts'
-import { type Comparison, compared, table } from './report.ts'
+import { type Comparison, compared, formatCompilerShare, table } from './report.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
-const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--nodes 1] [--results file.json] [--picture file.svg] [--json]
+const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--picture file.svg] [--json]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
+Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
 With --results, the table and the picture have the rounds of all runs that used this file.`
 const { values, say } = program(USAGE, {
   events: '200000',
   queries: Object.keys(QUERIES).join(),
   rounds: '3',
+  'warm-up': '120',
   nodes: '1',
   results: null,
   picture: null,
@@ -66,16 +69,16 @@ function save(measured: readonly Measured[]): void {
 }
 
 /** The values of the flags that must be numbers. */
-function numbers(): readonly [events: number, rounds: number, nodes: number] {
-  const number = (flag: 'events' | 'rounds' | 'nodes'): number => {
+function numbers(): readonly [events: number, rounds: number, nodes: number, warmUpSeconds: number] {
+  const number = (flag: 'events' | 'rounds' | 'nodes' | 'warm-up'): number => {
     if (/^[1-9]\d*$/.test(values[flag])) return Number(values[flag])
     throw new Error(`--${flag} must be an integer, not ${values[flag]}`)
   }
-  return [number('events'), number('rounds'), number('nodes')]
+  return [number('events'), number('rounds'), number('nodes'), number('warm-up')]
 }
 
 async function run(): Promise<Comparison[]> {
-  const [count, rounds, nodes] = numbers()
+  const [count, rounds, nodes, warmUpSeconds] = numbers()
   const queries = values.queries.split(',')
   const unknown = queries.find((query) => QUERIES[query] === undefined)
   if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
@@ -102,18 +105,30 @@ async function run(): Promise<Comparison[]> {
     let closingTime = events.at(-1)?.time ?? 0
     const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
     await closeWindows()
-    const surroundings = { cluster, client, events, closeWindows, answers: new Map<string, string>() }
+    const applications = systems.map(
+      (system) => new Application(system, join(cluster.folder, 'state'), cluster.bootstrap[0] ?? ''),
+    )
+    const surroundings = {
+      warmUpMs: warmUpSeconds * 1000,
+      say,
+      client,
+      events,
+      closeWindows,
+      answers: new Map<string, string>(),
+    }
     for (let round = 1; round <= rounds; round++)
       for (const query of queries)
-        for (const system of systems) {
-          const one = await measure(surroundings, system, query)
+        for (const application of applications) {
+          const one = await measure(surroundings, application, query)
           const { eventsPerSecond, eventsPerCore, isRight } = one
           const speed = `${Math.round(eventsPerSecond)} events/s, ${Math.round(eventsPerCore)} per core`
-          say(`round ${round} ${query} ${system.name}: ${speed}${isRight ? '' : ', WRONG RESULTS'}`)
+          const compilers = one.system === 'Millrace' ? '' : `, compilers ${formatCompilerShare(one)}`
+          say(`round ${round} ${query} ${one.system}: ${speed}${compilers}${isRight ? '' : ', WRONG RESULTS'}`)
           measured.push(one)
           save(measured)
         }
   } finally {
+    await killApplications()
     await client.close()
     await cluster.stop()
   }

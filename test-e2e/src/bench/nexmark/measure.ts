@@ -1,17 +1,17 @@
 // Measures how fast a query reads events that are in the topic already.
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, json } from '@millrace/client'
 import { answersOf, type Result, resultsOf } from '../../../../packages/sdk/streams/test/nexmark/answers.ts'
 import type { NexmarkEvent } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { cpuMs, peakBytes } from '../../harness/cluster/proc.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { Application } from './application.ts'
+import { compilerCpuMs, cpuMs, peakBytes } from '../../harness/cluster/proc.ts'
+import type { Application } from './application.ts'
 import type { System } from './systems.ts'
 
-/** Both virtual machines compile their code while they run, so the first part of the events is not measured. */
-const WARM_UP = 0.3
+/** The first events of a pass are not measured, because its tasks are still starting. */
+const STARTUP = 0.2
+/** The JVM's compilers are at rest when they use no more than this share of its CPU time. */
+export const AT_REST = 0.05
 /** Processing-time windows close after this time. */
 const RESULTS_TIMEOUT_MS = 60_000
 /** Results are compared once none has arrived for this time. */
@@ -23,7 +23,9 @@ const MARKERS = 3
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
 
 export interface Surroundings {
-  readonly cluster: ProcessCluster
+  /** No further pass begins after this time, even if the compilers are still busy. */
+  readonly warmUpMs: number
+  readonly say: (line: string) => void
   readonly client: Client
   readonly events: readonly NexmarkEvent[]
   /** Writes events that are later than all others. */
@@ -36,47 +38,62 @@ export interface Measured {
   readonly query: string
   readonly system: System['name']
   readonly eventsPerSecond: number
-  /** Events for each second of CPU time of the application. */
+  /** Events for each second of CPU time of the application, without that of the JVM's compilers. */
   readonly eventsPerCore: number
+  /** The share of all CPU time that the JVM's compilers have used. */
+  readonly compilerShare: number
+  /** Of the process so far, including earlier queries. */
   readonly peakMegabytes: number
   /** Whether the results equal those of plain code. */
   readonly isRight: boolean
 }
 
-export async function measure(surroundings: Surroundings, system: System, query: string): Promise<Measured> {
-  const { cluster, client, events } = surroundings
-  const name = `${query}-${system.name.toLowerCase().replace(' ', '-')}-${Date.now()}`
-  await client.admin.createTopic({ name: 'out', partitions: 1 })
+/** Repeats a query in the same process, and measures the first repetition in which the compilers are at rest. */
+export async function measure(surroundings: Surroundings, application: Application, query: string): Promise<Measured> {
+  const { client, warmUpMs, say } = surroundings
+  const { system } = application
+  const deadline = performance.now() + warmUpMs
+  for (let pass = 1; ; pass++) {
+    const name = `${query}-${system.toLowerCase().replace(' ', '-')}-${Date.now()}`
+    await client.admin.createTopic({ name: 'out', partitions: 1 })
+    await application.start(name, query)
+    const figures = await measurePass(surroundings, application, name)
+    const isWarm = pass > 1 && (figures.compilerShare <= AT_REST || performance.now() >= deadline)
+    const measured = isWarm ? { query, system, ...figures, isRight: await isRight(surroundings, query) } : null
+    await application.stop()
+    await cleanUp(client, name)
+    if (measured !== null) return measured
+    const compilers = figures.compilerShare > 0 ? `, compilers ${Math.round(figures.compilerShare * 100)}%` : ''
+    say(`  warm-up ${pass} of ${query} ${system}: ${Math.round(figures.eventsPerCore)} per core${compilers}`)
+  }
+}
+
+async function measurePass(
+  { client, events }: Surroundings,
+  application: Application,
+  name: string,
+): Promise<Omit<Measured, 'query' | 'system' | 'isRight'>> {
   const { latest } = await client.admin.offsets('events', 0)
-  const bootstrap = cluster.bootstrap[0] ?? ''
-  const application = new Application(
-    system.command({ application: name, query, state: join(cluster.folder, name), bootstrap }),
-  )
   const { pid } = application
   const read = (least: number): Promise<Sample> =>
     application.reached(`read ${least} events`, async () => {
       const offsets = await client.admin.groups.offsets(name)
       const count = offsets.find(({ topic }) => topic === 'events')?.offset ?? 0
-      return count < least ? null : { count, timeMs: performance.now(), cpuMs: cpuMs(pid) }
+      if (count < least) return null
+      return { count, timeMs: performance.now(), cpuMs: cpuMs(pid), compilerMs: compilerCpuMs(pid) }
     })
-  try {
-    await application.running()
-    const from = await read(Math.floor(events.length * WARM_UP))
-    await read(latest)
-    await application.reached('read its own topics', () => hasReadInternal(client, name))
-    const to = await read(latest)
-    const count = to.count - from.count
-    return {
-      query,
-      system: system.name,
-      eventsPerSecond: (count * 1000) / (to.timeMs - from.timeMs),
-      eventsPerCore: (count * 1000) / (to.cpuMs - from.cpuMs),
-      peakMegabytes: peakBytes(pid) / 2 ** 20,
-      isRight: await isRight(surroundings, query),
-    }
-  } finally {
-    await application.kill()
-    await cleanUp(client, name)
+  const from = await read(Math.floor(events.length * STARTUP))
+  await read(latest)
+  await application.reached('read its own topics', () => hasReadInternal(client, name))
+  const to = await read(latest)
+  const count = to.count - from.count
+  const compilerMs = to.compilerMs - from.compilerMs
+  if (count === 0) throw new Error(`${name} read all events before the measurement began. Use more --events.`)
+  return {
+    eventsPerSecond: (count * 1000) / (to.timeMs - from.timeMs),
+    eventsPerCore: (count * 1000) / (to.cpuMs - from.cpuMs - compilerMs),
+    compilerShare: compilerMs / (to.cpuMs - from.cpuMs),
+    peakMegabytes: peakBytes(pid) / 2 ** 20,
   }
 }
 
@@ -84,6 +101,7 @@ interface Sample {
   readonly count: number
   readonly timeMs: number
   readonly cpuMs: number
+  readonly compilerMs: number
 }
 
 /** Null while the application has records in the topics between its parts. */

@@ -1,5 +1,5 @@
 import { markdownTable } from '../../harness/report/markdown-table.ts'
-import type { Measured } from './measure.ts'
+import { AT_REST, type Measured } from './measure.ts'
 
 /** What the queries do. */
 export const TITLES: Readonly<Record<string, string>> = {
@@ -43,9 +43,14 @@ function medians(rounds: readonly Measured[]): Figures {
   return {
     eventsPerSecond: median((one) => one.eventsPerSecond),
     eventsPerCore: median((one) => one.eventsPerCore),
+    compilerShare: median((one) => one.compilerShare),
     peakMegabytes: median((one) => one.peakMegabytes),
     isRight: rounds.every(({ isRight }) => isRight),
   }
+}
+
+export function formatCompilerShare({ compilerShare }: Figures): string {
+  return `${Math.round(compilerShare * 100)}%${compilerShare > AT_REST ? ' (not at rest)' : ''}`
 }
 
 /** In Markdown. */
@@ -58,8 +63,16 @@ export function table(comparisons: readonly Comparison[]): string {
   const rows = comparisons.map(({ query, millrace, kafkaStreams }) => {
     const [speed, memory] = cells(millrace)
     const [theirSpeed, theirMemory] = cells(kafkaStreams)
-    return [`${query}: ${TITLES[query]}`, speed, theirSpeed, memory, theirMemory]
+    const compilers = kafkaStreams === null ? '–' : formatCompilerShare(kafkaStreams)
+    return [`${query}: ${TITLES[query]}`, speed, theirSpeed, compilers, memory, theirMemory]
   })
-  const head = ['events/s and core', 'Millrace', 'Kafka Streams', 'peak MB, Millrace', 'peak MB, Kafka Streams']
+  const head = [
+    'events/s and core',
+    'Millrace',
+    'Kafka Streams',
+    'its JIT compilers',
+    'peak MB, Millrace',
+    'peak MB, Kafka Streams',
+  ]
   return markdownTable(head, rows)
 }

@@ -1,9 +1,18 @@
-// Runs a query of NEXMark as `Nexmark.java` does. Arguments: APPLICATION QUERY STATE_FOLDER BOOTSTRAP
-import { streams } from '@millrace/streams'
+// Runs queries of NEXMark, with the arguments and commands of `Nexmark.java`. All options have their defaults, so event time is tracked on idle inputs.
+import { createInterface } from 'node:readline'
+import { streams, type Worker } from '@millrace/streams'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 
-const [, , name = '', query = '', stateDir = '', bootstrap = ''] = process.argv
-const app = streams(name)
-QUERIES[query]?.(app)
-await app.run({ brokers: [bootstrap], stateDir })
-process.stdout.write('running\n')
+const [, , stateDir = '', bootstrap = ''] = process.argv
+let worker: Worker | undefined
+for await (const line of createInterface(process.stdin))
+  if (line === 'stop') {
+    await worker?.close()
+    process.stdout.write('stopped\n')
+  } else {
+    const [name = '', query = ''] = line.split(' ')
+    const app = streams(name)
+    QUERIES[query]?.(app)
+    worker = await app.run({ brokers: [bootstrap], stateDir })
+    process.stdout.write('running\n')
+  }

@@ -21,7 +21,24 @@ export function descriptors(pid: number): number {
 
 /** The CPU time that all threads have used, in milliseconds. */
 export function cpuMs(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
+  return parseCpuMs(readFileSync(`/proc/${pid}/stat`, 'utf8'))
+}
+
+/** The CPU time of the JIT compiler threads of a JVM, in milliseconds; 0 for other processes. */
+export function compilerCpuMs(pid: number): number {
+  let sum = 0
+  for (const thread of readdirSync(`/proc/${pid}/task`))
+    try {
+      const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8')
+      if (/\(C[12] Compiler/.test(stat)) sum += parseCpuMs(stat)
+    } catch {
+      // The thread has ended since the listing.
+    }
+  return sum
+}
+
+function parseCpuMs(stat: string): number {
+  const fields = stat.split(') ')[1]?.split(' ') ?? []
   // User and system time, in hundredths of a second.
   return (Number(fields[11]) + Number(fields[12])) * 10
 }
