@@ -10,13 +10,7 @@ import { json } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import {
-  FIRST_RELEASE,
-  LAST_RELEASE,
-  releasedCheckout,
-  releasedPath,
-  releases,
-} from '../src/harness/cluster/released-program.ts'
+import { FIRST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
 import {
   AFTER,
   BEFORE,
@@ -112,9 +106,20 @@ function logTo(lines: string[]): Logger {
   return log
 }
 
-// The first release has no streams.
-/** The first release has no streams, and the manual of the last one has other examples than those that run here. */
-const tested = releases.filter((release) => release !== FIRST_RELEASE && release !== LAST_RELEASE)
+/** How the pieces of code in the manuals begin. */
+const PIECES = {
+  start: /^const worker = .*\n$/,
+  queries: /^const totals = /,
+  snapshots: /^await app\.run.*snapshots/,
+  options: /^await app\.run.*(onError|dropState)/,
+  stop: /^const worker = .*\nprocess\.once/,
+  orders: /^const orders = /,
+  hourly: /^const hourly = /,
+  steps: /^(hourly\.late|orders\n|const payments = )/,
+}
+
+/** The first release has no streams. */
+const tested = releases.filter((release) => release !== FIRST_RELEASE)
 
 describe.each(tested)('streams of release %s', async (release) => {
   const checkout = await releasedCheckout(release)
@@ -123,6 +128,9 @@ describe.each(tested)('streams of release %s', async (release) => {
   const folder = join(import.meta.dirname, `../.cache/streams-${release}`)
   rmSync(folder, { recursive: true, force: true })
   copyExamples(pathOf(EXAMPLES), folder)
+  const code = manualCode(checkout)
+  const find = (...starts: readonly RegExp[]): string[] =>
+    starts.flatMap((first) => code.filter((piece) => first.test(piece)))
 
   beforeAll(async () => {
     cluster = await createTestCluster({ properties: PROPERTIES, timeoutMs: WAIT_MS })
@@ -172,8 +180,6 @@ describe.each(tested)('streams of release %s', async (release) => {
 
   /** Runs pieces of the manual with the present version. Only the places in the options of `run` are replaced. Returns the worker, its log, and what they print. */
   async function runManual(name: string, stateDir: string, starts: readonly RegExp[]) {
-    const code = manualCode(checkout)
-    expect(code, 'each piece of the manual is in a test').toHaveLength(3)
     const workers: streams.Worker[] = []
     const printed: unknown[][] = []
     const logged: string[] = []
@@ -183,19 +189,58 @@ describe.each(tested)('streams of release %s', async (release) => {
       workers.push(worker)
       return worker
     }
-    const pieces = starts.flatMap((first) => code.filter((piece) => first.test(piece)))
+    const pieces = find(...starts)
     expect(pieces).toHaveLength(starts.length)
     const surroundings = { app: { run }, brokers: cluster.bootstrap, stateDir }
     await runCode(join(folder, `${name}.ts`), pieces, {
       ...surroundings,
-      console: { log: (...line) => printed.push(line) },
+      console: { log: (...line: unknown[]) => printed.push(line) },
     })
     return { worker: workers[0] as streams.Worker, printed, logged }
   }
 
+  it('have no code in their manual that these tests leave out', () => {
+    expect(find(...Object.values(PIECES)).toSorted()).toEqual(code.toSorted())
+  })
+
+  // Earlier manuals show steps only in their example files.
+  for (const source of find(PIECES.orders))
+    it('have a manual whose steps give their results', async () => {
+      const app = streams.streams('manual')
+      const surroundings = { app, json, count: streams.count, riskOf: () => Promise.resolve(0.5) }
+      await runCode(join(folder, 'steps.ts'), [source, ...find(PIECES.hourly, PIECES.steps)], surroundings)
+      const orders = [2, 4, 1].map((hour) => ({ userId: 'ada', createdAt: Date.UTC(2026, 0, 1, hour) }))
+      const driver = streams.testDriver(app, { now: Date.UTC(2026, 0, 1, 4) })
+      for (const value of orders) {
+        driver.topic('orders').send({ value })
+        await driver.settled()
+      }
+      expect(driver.topic('scored-orders').readValues()).toEqual(orders.map((order) => ({ ...order, risk: 0.5 })))
+      expect(driver.topic('late-orders').readValues()).toEqual(orders.slice(2))
+    })
+
+  for (const [at, piece] of find(PIECES.options, PIECES.stop).entries())
+    it(`have a manual whose worker runs: ${piece.split('\n')[0]}`, async () => {
+      const name = `options${at}`
+      const app = streams.streams(name)
+      app.stream(`${name}-in`).to(`${name}-out`)
+      await cluster.client.admin.createTopic({ name: `${name}-in` })
+      await cluster.send(`${name}-in`, [{ value: 'tea' }])
+      const results = cluster.records(`${name}-out`, { count: 1 })
+      const stateDir = join(folder, name)
+      await runCode(join(folder, `${name}.ts`), [piece], {
+        app: { run: (options: streams.RunOptions) => start(app, { ...options, stateDir }) },
+        brokers: cluster.bootstrap,
+        stateDir,
+        log: logTo([]),
+        process: { once: (_: string, stop: () => void) => void results.then(stop) },
+      })
+      expect(await results).toMatchObject([{ value: 'tea' }])
+    })
+
   it('leave state on the disk that goes on, and that the queries of the manual find right after the start', async () => {
     const stateDir = await runReleased('disk')
-    const { worker, printed } = await runManual('disk', stateDir, [/^const worker = /, /^const totals = /])
+    const { worker, printed } = await runManual('disk', stateDir, [PIECES.start, PIECES.queries])
     expect(printed).toEqual([
       ['ada', { total: 2 }],
       ['bob', { total: 4 }],
@@ -222,7 +267,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     await expect.poll(() => made, { timeout: WAIT_MS }).toContain('saved/saved-events-0: snapshot made')
     await released.close()
     await send('saved', AFTER)
-    const { logged } = await runManual('saved', join(folder, 'empty'), [/^await app\.run/])
+    const { logged } = await runManual('saved', join(folder, 'empty'), [PIECES.snapshots])
     await expectAllResults('saved')
     expect(logged).toContain('saved/saved-events-0: downloading state from a snapshot')
   })

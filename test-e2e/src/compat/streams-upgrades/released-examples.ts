@@ -2,7 +2,6 @@
 import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { App, RunOptions } from '@millrace/streams'
 
 export const EXAMPLES = 'packages/sdk/streams/test/example'
 
@@ -13,12 +12,7 @@ export const pipeline = async () => async (texts) => ({
 })`
 
 /** What the pieces of code in the manual assume to be defined. */
-export interface Surroundings {
-  readonly app: Pick<App, 'run'>
-  readonly brokers: RunOptions['brokers']
-  readonly stateDir: string
-  readonly console: Pick<Console, 'log'>
-}
+export type Surroundings = Readonly<Record<string, unknown>>
 
 /** Copies the examples of a release into a directory. */
 export function copyExamples(examples: string, folder: string): void {
