@@ -3,7 +3,7 @@ import type { Consumer } from 'kafkajs'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from './command.ts'
 import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
@@ -138,6 +138,25 @@ describe('millrace group list', () => {
       stdout: '',
       stderr: 'No groups were found.\n',
     })
+  })
+
+  it('lists streams applications', async () => {
+    const ignore = (): void => undefined
+    const worker = cluster.client.workGroup({
+      group: 'revenue',
+      protocolType: 'streams',
+      countOf: () => 1,
+      start: ignore,
+      stop: () => Promise.resolve(),
+      drop: ignore,
+      onFailed: ignore,
+    })
+    onTestFinished(() => worker.close())
+    worker.share(['orders'])
+    await cluster.stable('revenue', { timeoutMs: 60_000 })
+    expect((await group('list')).stdout).toContain('revenue\n')
+    expect((await group('list', '--type', 'streams')).stdout).toMatch(/^revenue +Streams/m)
+    expect(await group('describe', 'revenue')).toMatchObject({ code: 0 })
   })
 })
 

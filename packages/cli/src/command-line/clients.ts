@@ -7,7 +7,7 @@ export function addGroup(program: Command): void {
     .command('group')
     .description('list, describe, configure, reset and delete consumer groups and share groups')
   withCluster(group.command('list'))
-    .description('list the consumer groups and share groups')
+    .description('list the consumer groups, share groups and streams applications')
     .option('--state [states]', 'show group states; with a list such as stable,empty, show only groups in those states')
     .option('--type [types]', 'show group types; with a list such as consumer,share, show only groups of those types')
     .option('--others', 'include non-consumer groups, such as those of Kafka Connect')

@@ -5,7 +5,7 @@ import { UsageError } from '../failure.ts'
 import { cellText, kafkaLines, print, printError, printJson, shown } from '../output.ts'
 
 const STATES = ['Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'Dead']
-const TYPES = ['Classic', 'Consumer', 'Share']
+const TYPES = ['Classic', 'Consumer', 'Share', 'Streams']
 
 interface ListOptions extends ClusterOptions {
   /** True: show the column. Text: list only groups in these states. */
@@ -45,13 +45,14 @@ function listing(groups: readonly GroupListing[], { state, type }: ListOptions):
   return kafkaLines(columns, rows)
 }
 
-function shownType({ type }: GroupListing): string {
+function shownType({ type, protocolType }: GroupListing): string {
+  if (protocolType === 'streams') return 'Streams'
   return `${type.slice(0, 1).toUpperCase()}${type.slice(1)}`
 }
 
-/** Whether a group is a consumer group or a share group. A group that only has committed offsets has an empty protocol type. */
+/** Whether a group is a consumer group, a share group or a streams application. A group that only has committed offsets has an empty protocol type. */
 export function isOfConsumers({ protocolType }: { readonly protocolType: string }): boolean {
-  return protocolType === 'consumer' || protocolType === 'share' || protocolType === ''
+  return ['consumer', 'share', 'streams', ''].includes(protocolType)
 }
 
 /** Parses a list such as `stable,empty`; null means all. */
