@@ -192,3 +192,20 @@ it('a query that waits for a task gets the error with which it stops the worker'
   await expect(all(worker.store('counts').entries())).rejects.toThrow(/the worker has stopped: .* counted twice/)
   expect(await stopped).toContain('counted twice')
 })
+
+it('asks the task of the left table for the result of a foreign-key join', async () => {
+  const keys = Array.from({ length: 10 }, (_, line) => ({ order: 'first', line }))
+  const lines = { partitions: 3, records: keys.map((value) => ({ value })) }
+  const prices = { partitions: 3, records: [{ key: 'tea', value: '4' }] }
+  await using cluster = await startCluster({ topics: { lines, prices } })
+  const app = streams('invoices')
+  const format = json<(typeof keys)[number]>()
+  app
+    .stream('lines', { value: format })
+    .keyBy((line) => line, { key: format })
+    .toTable('current')
+    .join('priced', app.table('prices', { value: json<number>() }), { key: () => 'tea' }, (_, price) => price)
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const priced = worker.store<number, object>('priced')
+  await expect.poll(() => Promise.all(keys.map((key) => priced.get(key)))).toEqual(keys.map(() => 4))
+})

@@ -1,0 +1,62 @@
+import { type Format, text } from '@millrace/client'
+import { streams } from '@millrace/streams'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
+
+function shop(value: Format<string>) {
+  const app = streams('shop')
+  const prices = app.globalTable('prices', { value })
+  app
+    .stream('orders', { value: text })
+    .join('priced', prices, { key: (product) => product, kind: 'left' }, (_, price) => price ?? 'no price')
+    .to('invoices', text)
+  return app
+}
+
+it('tasks and queries wait while a global table is rebuilt', async () => {
+  const prices = { records: [{ key: 'tea', value: 'old' }] }
+  await using cluster = await startCluster({ topics: { orders: {}, prices }, timeoutMs: 60_000 })
+  const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const prepareDecode = async (bytes: Uint8Array): Promise<void> => {
+    if (Buffer.from(bytes).toString() !== 'new') return
+    reached.resolve()
+    await released.promise
+  }
+  await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
+  using _ = { [Symbol.dispose]: released.resolve }
+  await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])
+  // The worker must find the new topic with its record.
+  const { admin } = worker['parts'].client
+  const hidden = vi
+    .spyOn(admin, 'describeTopics')
+    .mockRejectedValue(Object.assign(new Error('busy'), { retriable: true }))
+  await cluster.client.admin.deleteTopic('prices')
+  await cluster.client.admin.createTopic({ name: 'prices' })
+  await cluster.send('prices', [{ key: 'tea', value: 'new' }])
+  hidden.mockRestore()
+  await reached.promise
+  const queried = worker.store('prices').get('tea')
+  await cluster.send('orders', [{ value: 'tea' }])
+  expect(worker.tasks).toMatchObject([{ state: 'starting' }])
+  released.resolve()
+  expect(await queried).toBe('new')
+  expect(await cluster.records('invoices', { count: 1 })).toMatchObject([{ value: 'new' }])
+})
+
+it('a global table that was quiet for days is not read again when an input grows', async () => {
+  await using cluster = await startCluster({ topics: { orders: {}, prices: {} }, timeoutMs: 60_000 })
+  await using writer = cluster.client.producer({ transactionalId: 'prices' })
+  await writer.transaction((transaction) => transaction.send({ topic: 'prices', key: 'tea', value: '4' }))
+  await cluster.records('prices', { count: 1 })
+  const prepareDecode = vi.fn<() => Promise<void>>(() => Promise.resolve())
+  await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
+  await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])
+  const { now } = Date
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
+  onTestFinished(() => clock.mockRestore())
+  await cluster.client.admin.createPartitions('orders', 2)
+  await worker['watch'].look()
+  await cluster.client.producer().send({ topic: 'orders', partition: 1, value: 'tea', timestamp: now() })
+  expect(await cluster.records('invoices', { count: 1 })).toMatchObject([{ value: '4' }])
+  expect(prepareDecode).toHaveBeenCalledOnce()
+})
