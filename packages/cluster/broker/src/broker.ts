@@ -3,6 +3,7 @@ import { type ClusterImage, leaderlessPartitions, originOf } from '@millrace/met
 import { firstProducerId } from '@millrace/settings'
 import type { PartitionMessage } from '@millrace/replication'
 import type { Hello } from '@millrace/rpc'
+import { Backups } from './backup/backups.ts'
 import { ClockCheckpoints } from './clock/clock-checkpoints.ts'
 import { TrustedClock } from './clock/trusted-clock.ts'
 import type { DiskReport } from './controller-link/disk-report.ts'
@@ -77,6 +78,8 @@ export interface Broker {
   readonly lags: GroupLags
   /** Null without `remote.log.storage.url`. */
   readonly tiering: BrokerTiering | null
+  /** Restore points. Null without `remote.log.storage.url`. */
+  readonly backups: Backups | null
   /** For health checks and metrics. */
   status(): BrokerStatus
   readonly inspection: BrokerInspection
@@ -119,6 +122,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly diskMoves: DiskMoves
   private readonly pending: PendingReplicas
   readonly tiering: BrokerTiering | null
+  readonly backups: Backups | null
   private readonly lifecycle: Lifecycle
 
   constructor(host: World, config: BrokerConfig) {
@@ -137,6 +141,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const streams = (this.streams = new ReplicationStreams(shared))
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
     const requests = (this.requests = new BrokerRequests(world, membership, config.nodeId))
+    const backups = (this.backups = tiering && new Backups(world, { ...shared, requests, tiering }))
     const served = new ServedReplicas({ config, clock: world.clock, slots: replicas, membership, directories })
     const { shareCoordinator, shareStates, sharePartitions } = createShareParts(broker, requests, served)
     const groups = new GroupCoordinator({ ...broker, shareStates, rebalanced: (event) => this.lags.rebalanced(event) })
@@ -163,7 +168,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const replicaSet = (this.replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts }))
     const diskMoves = (this.diskMoves = new DiskMoves({ ...shared, ...disks, slots: replicas, replicaSet }))
     const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet, diskMoves }
-    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions, tiering })
+    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions, tiering, backups })
     addStages(parts)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
     this.groups = groups

@@ -1,5 +1,8 @@
 export { BROKER_PURPOSES, createBroker } from './broker.ts'
 export type { Broker } from './broker.ts'
+export type { BackupStatus, TakenPoint } from './backup/backup-calls.ts'
+export type { Backups } from './backup/backups.ts'
+export { metadataMarks } from './backup/coverage.ts'
 export { BrokerFailures } from './controller-link/broker-failures.ts'
 export { CollectedChanges } from './controller-link/image-changes.ts'
 export { readControllers } from './controller-link/known-controllers.ts'

@@ -52,6 +52,7 @@ export interface LifecycleParts {
   readonly sharePartitions: { stop(): void }
   readonly requests: BrokerRequests
   readonly lags: LagService
+  readonly backups: { stop(): void } | null
   readonly tiering: { start(): void; stop(): void } | null
 }
 
@@ -204,6 +205,7 @@ export class Lifecycle {
     tasks.end()
     this.parts.diskMoves.stop()
     lags.end()
+    this.parts.backups?.stop()
     this.parts.tiering?.stop()
     this.drainTimer?.cancel()
     this.controllerTimer?.cancel()

@@ -10,6 +10,7 @@ import {
   AlterUserScramCredentialsApi,
   type Api,
   ApiVersionsApi,
+  BackUpClusterApi,
   ConsumerGroupDescribeApi,
   ConsumerGroupHeartbeatApi,
   CreateAclsApi,
@@ -122,6 +123,7 @@ import { shareAcknowledge } from './apis/79-share-acknowledge.ts'
 import { describeShareGroupOffsets, describeShareGroupOffsetsAccess } from './apis/90-describe-share-group-offsets.ts'
 import { alterShareGroupOffsets, alterShareGroupOffsetsAccess } from './apis/91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets, deleteShareGroupOffsetsAccess } from './apis/92-delete-share-group-offsets.ts'
+import { backUpCluster, backUpClusterAccess } from './apis/back-up-cluster.ts'
 import { restoreCluster, restoreClusterAccess } from './apis/restore-cluster.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
@@ -253,6 +255,7 @@ export const API_TABLE: readonly ServedApi[] = [
 export const TIERED_API_TABLE: readonly ServedApi[] = [
   ...API_TABLE,
   served(RestoreClusterApi, [0, 1], restoreClusterAccess, restoreCluster),
+  served(BackUpClusterApi, [0, 0], backUpClusterAccess, backUpCluster),
 ]
 
 function served<Request, Response>(

@@ -1,5 +1,11 @@
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
-import type { ApiVersionsResponse, RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
+import type {
+  ApiVersionsResponse,
+  BackUpClusterRequest,
+  BackUpClusterResponse,
+  RestoreClusterRequest,
+  RestoreClusterResponse,
+} from '@millrace/protocol'
 import type { Authorizer } from '@millrace/security'
 import type { AuditLog } from './access/audit-log.ts'
 import type { ChangeObserver } from './changes/change-observer.ts'
@@ -40,10 +46,16 @@ interface AccessControl {
   readonly audit: AuditLog
 }
 
-/** The restores that this broker runs. */
+/** The backups and restores that this broker runs. */
 export interface Restores {
   /** Whether the cluster owns the bucket, as one of `OWNERSHIP_STATES`. */
   readonly ownership: string
+  readonly backups: {
+    /** The value of `backup.status`. */
+    readonly status: object
+    /** Asks for a restore point unless the request's ID is known, and returns its state. */
+    follow(request: BackUpClusterRequest): BackUpClusterResponse
+  }
   knows(restoreId: string): boolean
   /** Starts the restore unless its ID is known, and returns its state. */
   follow(request: RestoreClusterRequest): RestoreClusterResponse

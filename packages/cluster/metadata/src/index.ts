@@ -1,3 +1,4 @@
+export { isFoundedWithBackups } from './backup-default.ts'
 export type { BalancerChange, BalancerProgress } from './balancer/progress.ts'
 export {
   balancerNotes,

@@ -12,6 +12,7 @@ import {
   unregisterBroker,
 } from './brokers.ts'
 import { alterReassignments, listReassignments } from './alter-reassignments.ts'
+import { FOUNDED_WITH_BACKUPS } from './backup-default.ts'
 import { balanceReplicas } from './balancer/balancer.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
 import { balanceLeaders, electLeaders, settlePartitions } from './elections.ts'
@@ -193,6 +194,7 @@ function formCluster(
     { name: 'cluster', value: { clusterId } },
     { name: 'featureLevel', value: { name: METADATA_FEATURE, level: 1 } },
     configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name)),
+    FOUNDED_WITH_BACKUPS,
     ...secret,
   ]
   return { records, response: succeeded }

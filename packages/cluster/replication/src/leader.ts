@@ -254,6 +254,7 @@ export class Leader {
    * ELR has members: that is why a replica of the ELR has every committed record (KIP-966).
    */
   advance(): void {
+    if (this.replica.isHeld?.() === true) return
     const { state, isr } = this
     if (isr.confirmed.length < state.minInsyncReplicas || state.elr.length > 0) return
     const { log } = this.replica

@@ -51,6 +51,7 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   readonly flushMode: PartitionConfig['flushMode']
   readonly lagTimeMaxUs: number
   readonly random: PartitionConfig['random']
+  readonly isHeld: PartitionConfig['isHeld']
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out = new Output()
@@ -71,6 +72,7 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     this.flushMode = config.flushMode
     this.lagTimeMaxUs = config.lagTimeMaxUs
     this.random = config.random
+    this.isHeld = config.isHeld
     this.log = log
     this.clock = new TickClock(config.lagTimeMaxUs / 2)
     let requests = 0
@@ -231,6 +233,9 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
         return
       case 'probe':
         this.follower?.probe()
+        return
+      case 'released':
+        this.leader?.advance()
         return
       case 'tick':
         this.tick(input.nowUs)

@@ -11,6 +11,7 @@ export interface Replica {
   readonly flushMode: FlushMode
   readonly lagTimeMaxUs: number
   readonly random: Random
+  readonly isHeld: (() => boolean) | undefined
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out: Output

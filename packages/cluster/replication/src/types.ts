@@ -82,6 +82,8 @@ export interface PartitionConfig {
   readonly lagTimeMaxUs: number
   /** Generates the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
   readonly random: Random
+  /** While this is true, a leader does not advance its high watermark. The input `released` must follow. */
+  readonly isHeld?: () => boolean
 }
 
 export interface AlterPartition {
@@ -223,6 +225,8 @@ export type PartitionInput =
   | { readonly kind: 'unfit'; readonly unfit: boolean }
   /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
   | { readonly kind: 'probe' }
+  /** `PartitionConfig.isHeld` is no longer true. */
+  | { readonly kind: 'released' }
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**

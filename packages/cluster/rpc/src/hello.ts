@@ -14,8 +14,10 @@ import {
 } from './proto-message.ts'
 
 /** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 6
+export const PROTOCOL_VERSION = 7
 export const OLDEST_PROTOCOL_VERSION = 1
+/** Since this version brokers take part in restore points. */
+export const RESTORE_POINTS_SINCE = 7
 /** From this version on controllers commit moves between log directories. */
 export const DIRECTORY_MOVES_SINCE = 6
 /** Since this version leaders throttle the moves of automatic balancing. */

@@ -65,6 +65,8 @@ export interface LogEvents {
   lastBatchOf?(producerId: number): number | null
   /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower is about to copy them. */
   purgeLimit?(): number
+  /** A new compaction removes no record in favor of one at or above this offset, because a restore point ends there. */
+  compactionLimit?(): number
   /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are in progress may still have them. */
   purged?(end: number): void
   /** The log is damaged, and rejects reads and appends from now on. `PartitionLog.quarantined` has the reason. */

@@ -38,3 +38,7 @@ export {
   type RestorePoint,
   type SavedBatches,
 } from './points/reader.ts'
+export type * from './points/calls.ts'
+export { expirePoints, oldestHeads, type References } from './points/expiry.ts'
+export { uploadRanges } from './points/upload.ts'
+export { type PointContent, PointWriter } from './points/writer.ts'

@@ -193,5 +193,6 @@ export {
   RestoreMetadataRequest,
   RestoreMetadataResponse,
 } from './messages/restore.ts'
+export { BackUpClusterApi, BackUpClusterRequest, BackUpClusterResponse } from './messages/backup.ts'
 export { NO_LEADER, OPERATIONS_NOT_ASKED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'

@@ -15,8 +15,20 @@ export function storageLocation(url: string): string {
   return url.trim().replace(/\/*([?#].*)?$/, '')
 }
 
-/** The broker settings of tiered storage. */
+/** The broker settings of tiered storage and restore points. */
 export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
+  'backup.interval.ms': [
+    long({ min: 1 }),
+    '60000',
+    'How often a cluster with remote.log.storage.url takes a restore point, if something has changed.',
+    'dynamic',
+  ],
+  'backup.retention.ms': [
+    long({ min: 0 }),
+    '86400000',
+    'How far back the cluster can be restored. Deleted records and topics, also tiered ones, stay in remote storage for this long. The newest restore point never expires.',
+    'dynamic',
+  ],
   'remote.log.cache.bytes': [
     long({ min: 0 }),
     '1073741824',
@@ -30,7 +42,7 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'remote.log.manager.copy.max.bytes.per.second': [
     long({ min: 1 }),
     NO_LIMIT,
-    'The maximum rate at which a broker uploads segments to remote storage.',
+    'The maximum rate at which a broker uploads segments and restore points to remote storage.',
     'dynamic',
   ],
   'remote.log.manager.fetch.max.bytes.per.second': [
@@ -57,13 +69,13 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'remote.log.roll.ms': [
     long({ min: 1 }),
     '3600000',
-    'The age at which the active segment of a tiered topic is rolled, if segment.ms is longer. Only rolled segments are uploaded, so this limits what a restore can lose.',
+    'The age at which the active segment of a tiered topic is rolled, if segment.ms is longer. Only rolled segments are uploaded, so this limits what restore points have to hold.',
     'dynamic',
   ],
   'remote.log.snapshot.interval.ms': [
     long({ min: 1 }),
     '600000',
-    'How often the cluster saves its metadata, group offsets and schemas in remote storage for "millrace restore".',
+    'How often the cluster saves its metadata, group offsets and schemas in remote storage for releases without restore points. If it is set below backup.interval.ms, restore points are taken as often.',
   ],
   'remote.log.storage.url': [
     storageUrl,

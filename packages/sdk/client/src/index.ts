@@ -1,4 +1,5 @@
 export { Admin } from './admin/admin.ts'
+export type { BackupOptions, BackupReport, BackupStatus } from './admin/backup.ts'
 export type { FirstRecord } from './admin/first-records.ts'
 export { AclAdmin } from './admin/acls.ts'
 export type { Acl, AclFilter, NewAcl } from './admin/acls.ts'

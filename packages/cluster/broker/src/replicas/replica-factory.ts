@@ -49,6 +49,7 @@ export class ReplicaFactory {
         flushMode: config.flushMode,
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
         random: services.world.random,
+        isHeld: (): boolean => replica.pin?.hold.isActive === true,
       },
     )
     const replica = new BrokerReplica({ services, owner, image, directory, log, machine, settings })

@@ -76,6 +76,20 @@ export interface ReplicaOwner {
   restartLater(replica: BrokerReplica): void
 }
 
+/** Keeps a log as it was at the cut of a restore point, until that is uploaded or dropped. */
+export interface CutPin {
+  /** While it is active, the high watermark stands still. */
+  readonly hold: { readonly isActive: boolean }
+  /** The last stable offset at the cut. A transaction that was open then must not replace a value, because a restore may abort it. */
+  readonly stableEnd: number
+  readonly generation: number
+  /** Until then retention waits, unless the disk is full. */
+  readonly retainsUntilUs: number
+  deferredRetention: (() => void) | null
+  /** Below this offset, tombstones or markers were purged after the cut. */
+  purgedEnd: number
+}
+
 export interface ReplicaParts {
   readonly services: ReplicaServices
   readonly owner: ReplicaOwner
@@ -111,6 +125,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   settings: TopicSettings
   tierHead: TierHead | null = null
   deletedEnd = 0
+  pin: CutPin | null = null
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
   unfit = false
@@ -344,8 +359,16 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   readonly purgeLimit = (): number => this.machine.purgeLimit
-  readonly purged = (endOffset: number): void => this.step({ kind: 'purged', endOffset })
   readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.services.brokerId)
+
+  compactionLimit(): number {
+    return this.pin?.stableEnd ?? Infinity
+  }
+
+  purged(endOffset: number): void {
+    if (this.pin !== null) this.pin.purgedEnd = Math.max(this.pin.purgedEnd, endOffset)
+    this.step({ kind: 'purged', endOffset })
+  }
 
   quarantined(reason: string): void {
     if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason, this.machine.role === 'follower')
@@ -366,6 +389,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
       deletableEnd: deletableEnd(this.tierHead),
       again: () => this.applyRetention(nowMs, correctTimestamp),
     }
+    const { pin, directory, services } = this
+    if (pin !== null && directory.obstacle !== 'full' && services.world.clock.monotonicUs() < pin.retainsUntilUs)
+      return void (pin.deferredRetention = options.again)
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
     if (this.directory.obstacle === 'full') this.step({ kind: 'probe' })

@@ -4,9 +4,10 @@ import { BucketOwnership, ManifestCache, ownedStore } from '@millrace/tiering'
 import { bucketCounts, countedStore } from './counted-store.ts'
 import { RemoteReads, type RemoteReadsParts } from './remote-reads.ts'
 import type { TieringStatus, UploadBacklog } from './status.ts'
+import { TierProtection } from './tier-protection.ts'
 import { Uploads, type UploadsParts } from './uploads.ts'
 
-export type TieringParts = Omit<UploadsParts, 'store' | 'manifests'> & RemoteReadsParts
+export type TieringParts = Omit<UploadsParts, 'store' | 'manifests' | 'protection'> & RemoteReadsParts
 
 /** Null without `remote.log.storage.url`. */
 export function createTiering(parts: TieringParts): BrokerTiering | null {
@@ -26,6 +27,7 @@ export class BrokerTiering {
   readonly store: ObjectStore
   readonly ownership: BucketOwnership
   readonly manifests: ManifestCache
+  readonly protection: TierProtection
   readonly uploads: Uploads
   readonly reads: RemoteReads
   private readonly requests = bucketCounts()
@@ -40,7 +42,8 @@ export class BrokerTiering {
     this.store = ownedStore(owned, this.ownership)
     this.manifests = new ManifestCache(this.store)
     this.reads = new RemoteReads(parts, this.store, this.manifests)
-    this.uploads = new Uploads({ ...parts, store: this.store, manifests: this.manifests })
+    this.protection = new TierProtection(parts.membership.image)
+    this.uploads = new Uploads({ ...parts, store: this.store, manifests: this.manifests, protection: this.protection })
   }
 
   /** To be called once the log directories are open. */

@@ -56,12 +56,11 @@ export class DeletedTopics {
 
   /** The later sweep waits until the last writes have timed out, but not for a whole day, which restarts would interrupt. */
   private addPurge(topic: string, topicId: Uuid): RunningDuty {
-    const { world, io, counters } = this.services
+    const { world, io, counters, protection } = this.services
     const timeoutMs = io.setting('remote.log.request.timeout.ms')
     const intervalMs = Math.max(timeoutMs, Math.min(io.setting('remote.log.sweep.interval.ms'), 20 * timeoutMs))
-    return this.add(purgeDuty({ topic, topicId }, { clock: world.clock, intervalUs: intervalMs * 1000 }, counters), {
-      topic,
-    })
+    const duty = purgeDuty({ topic, topicId }, { clock: world.clock, intervalUs: intervalMs * 1000 }, counters)
+    return this.add({ ...duty, due: () => (protection.mayPurge(topicId) ? duty.due() : null) }, { topic })
   }
 
   private addSurvey(): RunningDuty {

@@ -18,6 +18,7 @@ import { totalRetention } from '../replicas/topic-settings.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
+import type { TierProtection } from './tier-protection.ts'
 
 const IN_DOUBT =
   'the leader may have an outdated copy of the log; uploads continue when it has been compared with the other replicas; start their brokers, or reassign the partition'
@@ -31,6 +32,7 @@ export interface UploadServices {
   readonly io: TierIo
   readonly runner: DutyRunner
   readonly inventory: Inventory
+  readonly protection: TierProtection
   readonly clock: TrustedClock
   readonly counters: UploadCounters
   failed(fields: LogFields, failure: string): void
@@ -139,6 +141,7 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
     mode,
     random: world.random,
     head: () => replica.tierHead ?? NO_TIER_HEAD,
+    keptHeads: () => services.protection.keptHeads(topicId, partition),
     isInDoubt: () => !mayUpload(replica.image),
     localStart: () => log.logStart,
     segments: () => log.inspection.segments,

@@ -84,7 +84,7 @@ export class TierIo {
     })
   }
 
-  private readonly throttle = (bytes: number, proceed: () => void): Timer => {
+  readonly throttle = (bytes: number, proceed: () => void): Timer => {
     const waiter = { bytes, proceed }
     this.throttled.add(waiter)
     if (!this.isAdmitting) this.parts.world.timers.endOfTurn(() => this.admit())

@@ -7,6 +7,7 @@ import { DeletedTopics } from './deleted-topics.ts'
 import { LedTier, NO_BACKLOG, tierModeOf, type UploadServices } from './led-tier.ts'
 import type { TopicUploadStatus, UploadBacklog, UploadStatus } from './status.ts'
 import { TierIo, type TierIoParts } from './tier-io.ts'
+import type { TierProtection } from './tier-protection.ts'
 
 const MAX_BACKOFF_US = 10_000_000
 /** A backlog that is this old is logged, and not more often than this. */
@@ -14,6 +15,7 @@ const PROGRESS_MS = 10_000
 
 export interface UploadsParts extends TierIoParts {
   readonly replicas: ReplicaSlots
+  readonly protection: TierProtection
   readonly clock: TrustedClock
 }
 
@@ -45,6 +47,7 @@ export class Uploads {
       io,
       runner: new DutyRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
       inventory: new Inventory(world.clock, () => [...this.tiers.values()].filter((tier) => tier !== null).length),
+      protection: parts.protection,
       clock,
       counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
       failed: (fields, failure) => this.failed(fields, failure),
@@ -92,6 +95,11 @@ export class Uploads {
 
   imageChanged(): void {
     if (this.intervalTimer !== null) this.deletedTopics.imageChanged()
+  }
+
+  /** Calls `proceed` when the broker's upload rate allows these bytes. */
+  throttle(bytes: number, proceed: () => void): Timer {
+    return this.services.io.throttle(bytes, proceed)
   }
 
   backlog({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): UploadBacklog {

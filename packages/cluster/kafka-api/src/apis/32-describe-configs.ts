@@ -190,6 +190,7 @@ class Describer {
       ...(isRequested(resource, SOURCE_KEY.name) ? this.sourceKeys() : []),
       ...(isRequested(resource, BALANCER_KEY.name) ? this.balancerKeys() : []),
       ...(isRequested(resource, OWNER_KEY.name) ? this.ownerKeys() : []),
+      ...(isRequested(resource, BACKUP_KEY.name) ? this.backupKeys() : []),
     ]
     const known = keys.map((key) => this.entry(key, [...synonymsOf(key, layers), ...defaultOf(key)]))
     return described(resource, [...known, ...this.unknownKeys(resource, layers)])
@@ -205,6 +206,11 @@ class Describer {
   private ownerKeys(): readonly ConfigKey[] {
     const restores = this.services.restores()
     return restores === null ? [] : [{ ...OWNER_KEY, default: restores.ownership }]
+  }
+
+  private backupKeys(): readonly ConfigKey[] {
+    const restores = this.services.restores()
+    return restores === null ? [] : [{ ...BACKUP_KEY, default: JSON.stringify(restores.backups.status) }]
   }
 
   private balancerKeys(): readonly ConfigKey[] {
@@ -313,6 +319,12 @@ const OWNER_KEY: ConfigKey = {
   ...VERSION_KEY,
   name: 'remote.log.owner.status',
   documentation: 'Whether the cluster owns the bucket of tiered storage. It cannot be set.',
+}
+
+const BACKUP_KEY: ConfigKey = {
+  ...VERSION_KEY,
+  name: 'backup.status',
+  documentation: 'The age of the newest restore point and the last failure, as JSON. It cannot be set.',
 }
 
 function unknownKey(name: string): ConfigKey {

@@ -67,8 +67,10 @@ function cleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number 
   const { observer } = log
   const openFrom = observer?.firstUndecidedOffset?.(log.highWatermark) ?? observer?.firstOpenOffset ?? Infinity
   const bound = Math.min(log.highWatermark, log.recoveryPoint, log.highestRecoveryPoint, openFrom)
+  const limit = log.events.compactionLimit?.() ?? Infinity
   let count = 0
   while (count < log.segments.length - 1 && endOf(log, count) <= bound) {
+    if (endOf(log, count) > limit) break
     const segment = log.segments[count] as Segment
     if (segment.provisional || segment.hasDelayedTruncation) break
     if (endOf(log, count) > dirtyFrom && isYoung(log, segment, nowMs)) break

@@ -81,7 +81,7 @@ export function encodePoint(header: PointHeader, catalog: Catalog, base: Catalog
     for (const chunk of inChunks(catalog.logs, LOGS_PER_STEP)) {
       const changed = chunk.filter(([key, log]) => log !== base.logs.get(key))
       if (changed.length === 0) yield ['logs', '[]']
-      for (const rows of jsonArrays(changed.values().map(([key, log]) => encodeLog(log, base.logs.get(key)))))
+      for (const rows of jsonArrays(changed.map(([key, log]) => encodeLog(log, base.logs.get(key)))))
         yield ['logs', rows]
     }
     for (const keys of inChunks(base.logs.keys(), LOGS_PER_STEP))

@@ -1,9 +1,11 @@
+import { IoError, LIMITS } from '@millrace/base'
 import { baseOffset, batchBytes, continueCrc32c, encodeGap, isGap, leaderEpoch, nextOffset } from '@millrace/records'
+import type { LogRange } from './calls.ts'
 import type { Extent } from './format.ts'
 
 /** Builds a pack: the batches of many logs, one extent after another. The points have its index and checksums. */
 export class PackWriter {
-  bytes = 0
+  private bytes = 0
   private readonly name: string
   private buffer = new Uint8Array(0)
 
@@ -15,8 +17,23 @@ export class PackWriter {
     return this.buffer.subarray(0, this.bytes)
   }
 
+  /** Adds ranges until the pack is full, and returns an extent for each one that it has begun. `read` gives the first batches of a range. */
+  async fill(ranges: readonly LogRange[], read: (range: LogRange) => Promise<readonly Uint8Array[]>): Promise<Extent[]> {
+    const extents: Extent[] = []
+    for (const range of ranges) {
+      const { topicId, partition, below } = range
+      let extent = this.append(null, await read(range), below)
+      while (extent.endOffset < below && this.bytes < LIMITS.packBytes)
+        extent = this.append(extent, await read({ ...range, from: extent.endOffset }), below)
+      if (extent.endOffset > below) throw new IoError('EIO', `${topicId}-${partition}`, `offset ${below} is inside a batch`)
+      extents.push(extent)
+      if (this.bytes >= LIMITS.packBytes) break
+    }
+    return extents
+  }
+
   /** Copies whole batches to the end of the last extent, or into a new one for null. A gap is shortened to end at `below`. */
-  append(extent: Extent | null, parts: readonly Uint8Array[], below: number): Extent {
+  private append(extent: Extent | null, parts: readonly Uint8Array[], below: number): Extent {
     const start = this.bytes
     for (const part of parts) this.copy(part)
     const { buffer, bytes: end } = this

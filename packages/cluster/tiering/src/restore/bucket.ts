@@ -147,7 +147,8 @@ export class Bucket {
     return this.call(start)
   }
 
-  private call<T>(start: (done: ObjectDone<T>) => ObjectCall | Timer): Promise<T> {
+  /** Makes a promise of a call, which `close` cancels. */
+  call<T>(start: (done: ObjectDone<T>) => ObjectCall | Timer): Promise<T> {
     return new Promise((resolve, reject) => {
       const closed = (): void => reject(new IoError('ECLOSED', this.url, 'the call was cancelled'))
       if (this.isClosed) return closed()

@@ -23,6 +23,8 @@ export interface LedPartition {
   readonly random: Pick<Random, 'uint32'>
   /** It may be stale, but has all commits of earlier epochs. */
   head(): TierHead
+  /** The oldest heads that restore points refer to. Their objects must stay, and so must those of all later heads. */
+  keptHeads?(): readonly TierHead[]
   /** Whether this log may be an outdated copy, so that its offsets may yet name other records. */
   isInDoubt(): boolean
   localStart(): number

@@ -123,11 +123,12 @@ export class Publisher implements Duty {
   private *makeRoom(): Task {
     const { id } = this.led
     const head = this.led.head()
+    const keptStart = Math.min(...[head, ...(this.led.keptHeads?.() ?? [])].map(({ startOffset }) => startOffset))
     const { pages, segments } = yield* committedManifest(id, head)
     for (const span of [...pages, ...segments]) {
-      if (span.endOffset <= this.freedEnd || span.baseOffset >= head.startOffset) continue
+      if (span.endOffset <= this.freedEnd || span.baseOffset >= keptStart) continue
       for (const { name, endOffset } of 'segments' in span ? yield* this.readableSegments(span) : [span]) {
-        if (endOffset <= this.freedEnd || endOffset > head.startOffset) continue
+        if (endOffset <= this.freedEnd || endOffset > keptStart) continue
         yield* ask({ kind: 'remove', key: objectKey(id, name) })
         this.freedEnd = endOffset
       }
@@ -216,7 +217,7 @@ export class Publisher implements Duty {
     this.draft = null
     const head = this.led.head()
     if (proposal === null || proposal.commit.next?.manifest !== head.manifest) return this.sweeper.request()
-    this.sweeper.discard(proposal.replaced)
+    this.sweeper.replaced(head.version, proposal.replaced)
     const hole = { from: Math.max(base.endOffset, head.startOffset), below: segments[0]?.baseOffset ?? 0 }
     if (hole.from < hole.below) this.events.skipped(hole)
     this.events.published(segments)

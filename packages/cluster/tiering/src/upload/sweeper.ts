@@ -1,4 +1,5 @@
 import { IoError, type ObjectPage } from '@millrace/base'
+import type { TierHead } from '@millrace/metadata'
 import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
 import type { FolderCount, Inventory } from './inventory.ts'
@@ -46,6 +47,10 @@ export class Sweeper implements Duty {
   private readonly counters: SweepCounters
   private readonly inventory: Inventory
   private queue: Garbage[] = []
+  /** What the head of `version` has replaced, and a restore point still refers to. Oldest first. */
+  private readonly spared: (Garbage & { readonly version: number })[] = []
+  /** Other objects were spared, and a sweep follows when no restore point has a head below this version. */
+  private sweepAtVersion: number | null = null
   private sweepAtUs: number
   private requests = 0
   private writingSinceUs: number | null = null
@@ -69,6 +74,13 @@ export class Sweeper implements Duty {
     this.requests++
   }
 
+  /** The head of this version no longer refers to these objects. */
+  replaced(version: number, garbage: readonly Garbage[]): void {
+    if (version <= this.keptVersion) this.discard(garbage)
+    else if (this.spared.length + garbage.length > MAX_QUEUED) this.sweepAtVersion ??= version
+    else this.spared.push(...garbage.map((object) => ({ ...object, version })))
+  }
+
   /** The objects are removed in this order. */
   discard(garbage: readonly Garbage[]): void {
     if (this.queue.length + garbage.length > MAX_QUEUED) this.request()
@@ -90,6 +102,7 @@ export class Sweeper implements Duty {
   }
 
   due(): 'cleanup' | null {
+    if (this.spared.length > 0 || this.sweepAtVersion !== null) this.releaseSpared()
     return this.queue.length > 0 || this.dueSweep() !== null ? 'cleanup' : null
   }
 
@@ -97,6 +110,19 @@ export class Sweeper implements Duty {
     for (let count = 0; count < REMOVALS_PER_TASK && this.queue.length > 0; count++) yield* this.removeFirst()
     const count = this.dueSweep()
     if (count !== null) yield* this.sweep(count)
+  }
+
+  /** The lowest version that a restore point refers to. */
+  private get keptVersion(): number {
+    return Math.min(...(this.led.keptHeads?.() ?? []).map(({ version }) => version))
+  }
+
+  private releaseSpared(): void {
+    const { spared, keptVersion } = this
+    this.discard(spared.splice(0, spared.findLastIndex(({ version }) => version <= keptVersion) + 1))
+    if (this.sweepAtVersion === null || this.sweepAtVersion > keptVersion) return
+    this.sweepAtVersion = null
+    this.request()
   }
 
   /** What is known of the folder, if a sweep is due and need not wait for the inventory. */
@@ -146,18 +172,49 @@ export class Sweeper implements Duty {
   private *sweepFolder(): Task<IoError | null> {
     const { id: partition, leaderEpoch } = this.led
     const head = this.led.head()
-    const { pages, segments } = yield* committedManifest(partition, head)
-    const used = new Set([head.manifest, ...[...pages, ...segments].map(({ name }) => name)])
-    for (const page of pages) for (const { name } of yield* committedPage(partition, page)) used.add(name)
+    const used = yield* this.usedNames(head)
+    const isKept = yield* this.keptByPoints(head)
     const prefix = partitionFolder(partition)
     const isGarbage = (name: string): boolean => !used.has(name) && isPast(name, { leaderEpoch, version: head.version })
-    yield* removeListed(prefix, isGarbage, this.counters)
+    const known = new Set(this.spared.map(({ name }) => name))
+    const spare = (name: string): boolean => {
+      if (!isKept(name)) return false
+      if (!known.has(name)) this.sweepAtVersion ??= head.version
+      return true
+    }
+    yield* removeListed(prefix, (name) => isGarbage(name) && !spare(name), this.counters)
     const nowUs = this.led.nowUs()
     const ageUs = nowUs - (this.writingSinceUs ?? nowUs) + Math.min(this.intervalUs, UNFINISHED_US)
     const denial = yield* abortUploads(prefix, Math.ceil(ageUs / 1000))
-    this.pages = pages.length
+    this.pages = [...used].filter((name) => name?.startsWith('pages/') === true).length
     if (denial === null && (this.writtenUs ?? nowUs) < nowUs - ageUs) this.writtenUs = null
     return denial
+  }
+
+  private *usedNames(head: TierHead): Task<ReadonlySet<string | null>> {
+    const partition = this.led.id
+    const { pages, segments } = yield* committedManifest(partition, head)
+    const used = new Set([head.manifest, ...[...pages, ...segments].map(({ name }) => name)])
+    for (const page of pages) for (const { name } of yield* committedPage(partition, page)) used.add(name)
+    return used
+  }
+
+  /** A head has only what its predecessor has, and objects of its own version. So the oldest kept heads tell what all later ones may need. */
+  private *keptByPoints(head: TierHead): Task<(name: string) => boolean> {
+    let { keptVersion } = this
+    const used: ReadonlySet<string | null>[] = []
+    try {
+      for (const kept of this.led.keptHeads?.() ?? [])
+        if (kept.version < head.version) used.push(yield* this.usedNames(kept))
+    } catch (error) {
+      if (!isLost(error)) throw error
+      // An earlier leader knew that this point has expired, or it is damaged. Later points may need any object.
+      keptVersion = 0
+    }
+    return (name) => {
+      const version = parseObjectName(name)?.version ?? 0
+      return (version > keptVersion && version <= head.version) || used.some((names) => names.has(name))
+    }
   }
 }
 

@@ -185,7 +185,9 @@ export const LIMIT_TABLE = {
   /** What an upload reads from the log at a time. */
   uploadPieceBytes: limit(MIB, 1),
   /** The size at which a pack of a restore point is full. */
-  packBytes: limit(16 * MIB, 1),
+  packBytes: limit(16 * MIB, 8 * KIB),
+  /** Larger restore points are stored as differences from a base. */
+  unbasedPointBytes: limit(64 * KIB, 0),
 
   // Reads from tiered storage.
   /** The batches that share an index entry and a checksum in a segment object. */

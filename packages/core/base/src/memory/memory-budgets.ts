@@ -151,6 +151,7 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
     remoteChunkMemoryBytes: pools.remoteChunks,
     remoteIndexBytes: Math.floor(pools.remoteIndexes / REMOTE_INDEX_KINDS),
     uploads: Math.max(1, Math.floor(pools.uploads / UPLOAD_BYTES)),
+    packBytes: Math.min(LIMIT_TABLE.packBytes.value, Math.max(2 * MIB, Math.floor(pools.uploads / 8))),
     raftTailBytes: pools.raftTail,
     metadataHistoryBytes: pools.metadataHistory,
   })

@@ -8,11 +8,13 @@ import {
   type Timers,
   withDeadlines,
 } from '@millrace/base'
+import type { Backups } from '@millrace/broker'
 import type { RestorePoint, RestoreReport } from '@millrace/client'
 import type { Restores } from '@millrace/kafka-api'
 import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
 import { Bucket, OWNERSHIP_STATES } from '@millrace/tiering'
 import type { HealthReason } from '../http/health.ts'
+import { NodeBackups } from './node-backups.ts'
 import type { RestoreTarget } from './restore-plan.ts'
 import { planRestore, type SourceChoice } from './restore-point-plan.ts'
 import { listRestorePoints } from './restore-points.ts'
@@ -40,8 +42,10 @@ interface Followed {
   result: RestoreClusterResponse | null
 }
 
-/** The snapshots and restores of a broker that has a bucket. */
+/** The restore points, snapshots and restores of a broker that has a bucket. */
 export class NodeTiering implements Restores {
+  readonly backups: NodeBackups
+  private readonly points: Backups
   private readonly node: TieringNode
   private readonly snapshots: Snapshots
   private readonly workers: RestoreWorkers
@@ -51,15 +55,23 @@ export class NodeTiering implements Restores {
     this.node = node
     this.snapshots = new Snapshots(node)
     this.workers = new RestoreWorkers(node)
+    this.points = node.broker.backups as Backups
+    this.points.enable()
+    this.backups = new NodeBackups(this.points)
   }
 
   start(): void {
     this.snapshots.start()
+    this.points.start()
   }
 
   async stop(): Promise<void> {
     this.workers.stop()
-    await Promise.all([this.snapshots.stop(), ...Array.from(this.restores.values(), ({ run }) => run.cancel())])
+    await Promise.all([
+      this.points.flush(),
+      this.snapshots.stop(),
+      ...Array.from(this.restores.values(), ({ run }) => run.cancel()),
+    ])
     await new Promise<void>((resolve) => this.node.tiering.ownership.flush(resolve))
   }
 
@@ -103,6 +115,7 @@ export class NodeTiering implements Restores {
     for (const state of OWNERSHIP_STATES) into.add(OWNERSHIP, [state], Number(state === this.ownership))
     if (ageMs !== null) into.add(SNAPSHOT_AGE, [], ageMs / 1000)
     into.add(SNAPSHOT_FAILURES, [], failures)
+    this.backups.metrics(into)
   }
 
   private begin(request: RestoreClusterRequest): Followed {

@@ -1,7 +1,7 @@
-import { randomUuid, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
-import type { Broker, BrokerContext, BrokerTiering } from '@millrace/broker'
+import { randomUuid, SCHEMAS_TOPIC } from '@millrace/base'
+import { type Broker, type BrokerContext, type BrokerTiering, metadataMarks } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import type { ClusterImage, FollowedImage } from '@millrace/metadata'
+import type { FollowedImage } from '@millrace/metadata'
 import { brokerConfigValue } from '@millrace/settings'
 import {
   Bucket,
@@ -14,7 +14,7 @@ import {
   snapshotKey,
 } from '@millrace/tiering'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
-import { inChunks, readState } from './saved-state.ts'
+import { readState } from './saved-state.ts'
 
 const KEPT_SNAPSHOTS = 5
 /** A change waits at most this long for its snapshot, unless snapshots are slow. */
@@ -114,7 +114,10 @@ export class Snapshots {
     if (owner === null || !mayWrite) return
     try {
       this.client ??= (await this.node.openCluster()).client(CLIENT)
-      const marks = [await this.schemasEnd(this.client), ...(await this.bucket.inTurns(marksOf(this.broker.image)))]
+      const marks = [
+        await this.schemasEnd(this.client),
+        ...(await this.bucket.inTurns(metadataMarks(this.broker.image))),
+      ]
       const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
       // The snapshots of an unrelated cluster may have been copied here. They are neither continued nor removed.
@@ -160,22 +163,4 @@ export class Snapshots {
     const [end] = await admin.partitionOffsets([{ topic: SCHEMAS_TOPIC, partition: 0 }], 'last-stable').catch(() => [])
     return end ?? this.marks[0]
   }
-}
-
-function* marksOf(image: ClusterImage): Steps<unknown[]> {
-  const marks: unknown[] = []
-  for (const chunk of inChunks(eachMark(image), 10_000)) {
-    marks.push(...chunk)
-    yield
-  }
-  return marks
-}
-
-/** An image replaces the objects that change, so their identities are enough. */
-function* eachMark(image: ClusterImage): Iterable<unknown> {
-  for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
-  for (const kind of ['topic', 'group'] as const) yield* image.configured(kind).values()
-  yield* [image.configs({ kind: 'broker', name: '' }), image.quotas, ...image.features.values()]
-  yield* image.acls
-  yield* image.scramUsers.values()
 }

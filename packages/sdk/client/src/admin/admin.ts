@@ -6,6 +6,14 @@ import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type Acl, AclAdmin, operationsIn } from './acls.ts'
 import { ADMIN } from './arguments.ts'
+import {
+  BACKUP,
+  backUpCluster,
+  type BackupOptions,
+  type BackupReport,
+  type BackupStatus,
+  backupStatus,
+} from './backup.ts'
 import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
 import { alterConfigs, ConfigAdmin, type ConfigEntry, describeConfigs } from './configs.ts'
@@ -329,6 +337,18 @@ export class Admin {
   async producers(topic: string, partition: number, options: CallOptions = {}): Promise<readonly PartitionProducer[]> {
     check('admin.producers', ADMIN.producers, { topic, partition, options })
     return only(await this.calls.run(options, (call) => producers(call, [{ topic, partition }])))
+  }
+
+  /** Takes a restore point of a Millrace cluster with a bucket, and waits until it is complete. It has all that was committed before the call. */
+  async backUpCluster(options: BackupOptions = {}): Promise<BackupReport> {
+    check('admin.backUpCluster', BACKUP, { options })
+    return this.calls.run(options, (call) => backUpCluster(call, options))
+  }
+
+  /** The age of the newest restore point, and the last failure. Null if the cluster has no bucket. */
+  async backupStatus(options: CallOptions = {}): Promise<BackupStatus | null> {
+    check('admin.backupStatus', BACKUP, { options })
+    return this.calls.run(options, backupStatus)
   }
 
   /**

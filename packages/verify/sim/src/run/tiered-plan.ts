@@ -86,6 +86,8 @@ function drawProperties(draw: Draw): Plan['properties'] {
     'transaction.state.log.num.partitions': '1',
     'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
     'remote.log.storage.url': 's3://simulated',
+    'backup.interval.ms': '1500',
+    'backup.retention.ms': '1000',
     'remote.log.roll.ms': String(draw.pick([500, 1_000, 2_000])),
     'remote.log.manager.task.interval.ms': String(draw.pick([200, 700])),
     'remote.log.request.timeout.ms': String(draw.pick([500, 2_000])),

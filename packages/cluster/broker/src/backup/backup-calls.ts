@@ -1,0 +1,125 @@
+import { IoError, randomUuid, type Uuid, type World } from '@millrace/base'
+import { bytes, message, string, uuid } from '@millrace/codec'
+import { api } from '@millrace/protocol'
+import type { BrokerCall, CutCalls, KeptHeads, ListedPoint } from '@millrace/tiering'
+import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
+
+const COMMON = { key: 10_010, versions: [0, 0], flexible: 0 } as const
+const BackupCallApi = api(
+  // An empty method asks for the outcome of an earlier call.
+  message({ ...COMMON, name: 'BackupCallRequest', fields: { callId: uuid, method: string, json: bytes } }),
+  message({ ...COMMON, name: 'BackupCallResponse', fields: { json: bytes } }),
+)
+/** Half of the timeout of requests between brokers. */
+const POLL_US = 5_000_000
+const MAX_PENDING = 64
+
+/** The state of the cluster's restore points. */
+export interface BackupStatus {
+  /** The wall time of the newest point; null if none is known. */
+  readonly pointAt: number | null
+  /** Since that point, or since the last check that nothing had changed. Without a point, since the broker started. */
+  readonly ageMs: number
+  readonly intervalMs: number
+  /** Why the last attempt to take a point or to remove expired ones has failed. */
+  readonly failure: string | null
+  readonly uncoveredTopics: number
+  /** The size of the newest point's records, without those in the remote tier. */
+  readonly bytes: number
+}
+
+/** A complete restore point. */
+export interface TakenPoint extends ListedPoint {
+  readonly partitions: number
+  readonly logBytes: number
+  readonly uploadedBytes: number
+  readonly uncoveredTopics: number
+}
+
+/** The calls between brokers. */
+export interface BackupCalls extends CutCalls {
+  /** Says what sweeps have to keep, and which deleted topics no point refers to. */
+  protect(request: { kept: readonly KeptHeads[]; purgeable: readonly Uuid[] }): Promise<void>
+  announce(status: BackupStatus): Promise<void>
+  /** To the taker: the outcome of its next attempt. */
+  take(request: null): Promise<TakenPoint>
+  progress(request: null): Promise<string>
+}
+
+type Outcome = { readonly result?: unknown; readonly error?: Pick<IoError, 'code' | 'message'> } | 'pending'
+
+/** Why there is no restore point now. `code` is that of the store's error, if that was the cause. */
+export class BackupError extends Error {
+  readonly code: IoError['code']
+
+  constructor(text: string, code: IoError['code'] = 'EAGAIN') {
+    super(text)
+    this.code = code
+  }
+
+  static from(error: unknown): BackupError {
+    if (error instanceof BackupError) return error
+    return new BackupError((error as Error).message, error instanceof IoError ? error.code : undefined)
+  }
+}
+
+/** A call may take any time, as long as the other broker answers its polls. */
+export function backupCaller(world: Pick<World, 'random'>, requests: BrokerRequests): BrokerCall<BackupCalls> {
+  const call = async (brokerId: number, method: string, request: unknown): Promise<unknown> => {
+    const callId = randomUuid(world.random)
+    const send = (name: string, content: unknown): Promise<Outcome> =>
+      new Promise((resolve, reject) =>
+        requests.send(brokerId, BackupCallApi, { callId, method: name, json: encode(content) }, (response) => {
+          if (response !== null) return resolve(decode(response.json) as Outcome)
+          reject(new BackupError(`broker ${brokerId} does not respond, or has no remote.log.storage.url`))
+        }),
+      )
+    let outcome = await send(method, request)
+    while (outcome === 'pending') outcome = await send('', null)
+    if (outcome.error !== undefined) throw new BackupError(outcome.error.message, outcome.error.code)
+    return outcome.result
+  }
+  return call as BrokerCall<BackupCalls>
+}
+
+export function serveBackupCalls(
+  { timers }: Pick<World, 'timers'>,
+  requests: BrokerRequests,
+  calls: BackupCalls,
+): void {
+  // The calls that were answered as pending, until their callers poll again.
+  const pending = new Map<Uuid, Promise<Outcome>>()
+  const run = async (method: string, request: unknown): Promise<Outcome> => {
+    try {
+      if (!Object.hasOwn(calls, method)) throw new BackupError('a broker has restarted')
+      return { result: await calls[method as keyof BackupCalls](request as never) }
+    } catch (thrown) {
+      const { code, message: text } = BackupError.from(thrown)
+      return { error: { code, message: text } }
+    }
+  }
+  requests.serve(BackupCallApi, ({ callId, method, json }, respond) => {
+    const outcome = pending.get(callId) ?? run(method, decode(json))
+    pending.delete(callId)
+    let isAnswered = false
+    const answer = (content: Outcome): void => {
+      timer.cancel()
+      if (!isAnswered) respond({ json: encode(content) })
+      isAnswered = true
+    }
+    const timer = timers.after(POLL_US, () => {
+      pending.set(callId, outcome)
+      for (const abandoned of [...pending.keys()].slice(0, -MAX_PENDING)) pending.delete(abandoned)
+      answer('pending')
+    })
+    void outcome.then(answer)
+  })
+}
+
+function encode(content: unknown): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(content))
+}
+
+function decode(json: Uint8Array): unknown {
+  return JSON.parse(new TextDecoder().decode(json))
+}

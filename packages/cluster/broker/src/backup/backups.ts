@@ -1,0 +1,310 @@
+import type { World } from '@millrace/base'
+import type { FollowedImage } from '@millrace/metadata'
+import { brokerConfigValue, parseWhole, type Properties } from '@millrace/settings'
+import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
+import type { TrustedClock } from '../clock/trusted-clock.ts'
+import type { Membership } from '../controller-link/membership.ts'
+import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
+import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
+import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { BrokerTiering } from '../tiering/broker-tiering.ts'
+import type { BrokerConfig } from '../types.ts'
+import {
+  backupCaller,
+  type BackupCalls,
+  BackupError,
+  type BackupStatus,
+  serveBackupCalls,
+  type TakenPoint,
+} from './backup-calls.ts'
+import { countUncovered, outdatedBrokers, unfencedBrokers } from './coverage.ts'
+import { LocalCuts } from './local-cuts.ts'
+import { PointTaker } from './point-taker.ts'
+
+const TICK_MS = 250
+const MAX_COLLECTION_INTERVAL_MS = 600_000
+/** A requested point is retried for this long after its first failure. */
+const REQUEST_RETRY_MS = 30_000
+/** A request outlasts a dropped cut that has uploaded this much. */
+const PROGRESS_BYTES = 256 * 2 ** 20
+/** Elections drop cuts all the time, so only this many failures in a row are logged. */
+const LOGGED_STREAK = 7
+const SHUTDOWN_MS = 3000
+
+export interface BackupsDeps {
+  readonly config: BrokerConfig
+  readonly membership: Membership
+  readonly requests: BrokerRequests
+  readonly replicas: ReplicaSlots
+  readonly tiering: BrokerTiering
+  readonly clock: TrustedClock
+}
+
+/** A broker's part in restore points. The active broker with the lowest ID is the taker, which schedules them. */
+export class Backups {
+  /** Failed attempts of this broker as the taker. */
+  failures = 0
+  private readonly world: World
+  private readonly deps: BackupsDeps
+  private readonly bucket: Bucket
+  private readonly call: BrokerCall<BackupCalls>
+  private readonly cuts: LocalCuts
+  private readonly refresh: MetadataRefresh
+  private taker: PointTaker | null = null
+  /** They wait for the next attempt. */
+  private requests: PromiseWithResolvers<TakenPoint>[] = []
+  private working: Promise<void> = Promise.resolve()
+  private attemptedMs = -Infinity
+  private collectedMs = -Infinity
+  private failureStreak = 0
+  private failure: string | null = null
+  private collectionFailure: string | null = null
+  /** `currentMs` is the monotonic time at which the newest point last had the state of the cluster. */
+  private newest: Pick<BackupStatus, 'pointAt' | 'bytes'> & { readonly currentMs: number }
+  /** What the brokers were last told, and which ones. */
+  private announced = ''
+
+  constructor(world: World, deps: BackupsDeps) {
+    const { config, membership, requests, replicas, tiering } = deps
+    this.world = Object.create(world, { random: { value: world.random.fork('restore points') } }) as World
+    this.deps = deps
+    this.bucket = new Bucket(tiering.store, world)
+    this.call = backupCaller(this.world, requests)
+    const { image } = membership
+    this.cuts = new LocalCuts(world, { brokerId: config.nodeId, image, replicas, tiering, bucket: this.bucket })
+    this.refresh = new MetadataRefresh({ controller: membership, config })
+    this.newest = { pointAt: null, bytes: 0, currentMs: this.nowMs }
+  }
+
+  /** Takes part in the cluster's restore points. Call it before the broker starts, so that no sweep removes what they refer to. */
+  enable(): void {
+    const { tiering, requests } = this.deps
+    tiering.protection.enable()
+    serveBackupCalls(this.world, requests, {
+      ...this.cuts.calls,
+      protect: ({ kept, purgeable }) => Promise.resolve(tiering.protection.update(kept, purgeable)),
+      announce: (status) => Promise.resolve(this.adopt(status)),
+      take: () => this.request(),
+      progress: () => Promise.resolve(this.taker?.cut?.progress ?? 'preparing the restore point'),
+    })
+  }
+
+  start(): void {
+    // It ends when the bucket is closed.
+    this.run().catch(() => undefined)
+  }
+
+  /** Before a shutdown the taker takes a last point, if that is possible within a few seconds. */
+  async flush(): Promise<void> {
+    if (this.taker !== null)
+      await Promise.race([this.enqueue(() => this.attempt()), this.bucket.sleep(SHUTDOWN_MS)]).catch(() => undefined)
+  }
+
+  stop(): void {
+    this.bucket.close()
+    this.cuts.stop()
+  }
+
+  get uploadedBytes(): number {
+    return this.cuts.uploadedBytes
+  }
+
+  get status(): BackupStatus {
+    const { pointAt, bytes, currentMs } = this.newest
+    return {
+      pointAt,
+      ageMs: Math.max(0, Math.round(this.nowMs - currentMs)),
+      intervalMs: this.intervalMs,
+      failure: this.obstacle ?? this.failure ?? this.collectionFailure,
+      uncoveredTopics: countUncovered(this.deps.membership.image, this.properties()),
+      bytes,
+    }
+  }
+
+  /** Resolves when a point whose cut is after this call is complete. It works on any broker. */
+  async takePoint(onProgress: (progress: string) => void = () => undefined): Promise<TakenPoint> {
+    for (let deadlineMs = Infinity; ; await this.bucket.sleep(2 * TICK_MS))
+      try {
+        return await this.follow(this.takerId, onProgress)
+      } catch (error) {
+        deadlineMs = Math.min(deadlineMs, this.nowMs + REQUEST_RETRY_MS)
+        if (this.nowMs >= deadlineMs || outdatedBrokers(this.deps.membership.image).length > 0) throw error
+        onProgress(`retrying: ${(error as Error).message}`)
+      }
+  }
+
+  private async follow(takerId: number, onProgress: (progress: string) => void): Promise<TakenPoint> {
+    if (this.obstacle !== null) throw new BackupError(this.obstacle)
+    const taken = this.call(takerId, 'take', null)
+    for (;;) {
+      const point = await Promise.race([taken, this.bucket.sleep(2 * TICK_MS)])
+      if (point !== undefined) return point
+      onProgress(await this.call(takerId, 'progress', null))
+    }
+  }
+
+  private request(): Promise<TakenPoint> {
+    const request = Promise.withResolvers<TakenPoint>()
+    if (this.requests.push(request) === 1) void this.enqueue(() => this.tick())
+    return request.promise
+  }
+
+  private async run(): Promise<void> {
+    for (;;) {
+      await this.enqueue(() => this.tick())
+      await this.bucket.sleep(Math.min(TICK_MS, this.intervalMs))
+    }
+  }
+
+  private enqueue(work: () => Promise<void>): Promise<void> {
+    return (this.working = this.working.then(work))
+  }
+
+  private async tick(): Promise<void> {
+    const taker = this.updateRole()
+    const { intervalMs, failureStreak } = this
+    const pauseMs = failureStreak === 0 ? intervalMs : Math.min(intervalMs, TICK_MS * 2 ** (failureStreak - 1))
+    if (this.requests.length > 0 || this.nowMs >= this.attemptedMs + pauseMs) await this.attempt()
+    if (taker === null) return
+    const collectionMs = Math.min(
+      MAX_COLLECTION_INTERVAL_MS,
+      Math.max(intervalMs, this.setting('backup.retention.ms') / 4),
+    )
+    if (
+      this.nowMs >=
+      this.collectedMs + (this.collectionFailure === null ? collectionMs : Math.min(collectionMs, intervalMs))
+    )
+      await this.collectGarbage(taker)
+    this.announce()
+  }
+
+  /** A taker that only cannot reach the controller or the bucket keeps the progress of its uploads. */
+  private updateRole(): PointTaker | null {
+    const { tiering, membership, clock, config } = this.deps
+    const { owner } = tiering.ownership
+    if (owner === null || this.takerId !== config.nodeId || this.obstacle !== null) return (this.taker = null)
+    if (this.taker !== null && ownerName(this.taker.writer.owner) === ownerName(owner)) return this.taker
+    this.attemptedMs = this.collectedMs = -Infinity
+    this.failureStreak = 0
+    return (this.taker = new PointTaker(this.world, {
+      owner: { counter: owner.counter, token: owner.token },
+      image: membership.image as FollowedImage,
+      clock,
+      bucket: this.bucket,
+      call: this.call,
+      properties: () => this.properties(),
+      confirm: () => this.confirm(),
+    }))
+  }
+
+  private async attempt(): Promise<void> {
+    const { taker } = this
+    const requests = this.requests.splice(0)
+    if (taker === null) {
+      for (const { reject } of requests) reject(new BackupError(this.obstacle ?? 'no broker takes restore points yet'))
+      return
+    }
+    const currentMs = (this.attemptedMs = this.nowMs)
+    try {
+      const point = await taker.take({ isRequested: requests.length > 0 })
+      if (this.failureStreak >= LOGGED_STREAK) this.world.log.info({}, 'restore points are taken again')
+      this.newest = { pointAt: taker.writer.newest?.takenMs ?? null, bytes: taker.writer.bytes, currentMs }
+      this.failure = null
+      this.failureStreak = 0
+      this.announce()
+      if (point !== null) for (const { resolve } of requests) resolve(point)
+    } catch (error) {
+      this.failed(taker, error as BackupError)
+      if (this.failureStreak === 0) this.requests.push(...requests)
+      else for (const { reject } of requests) reject(error)
+    }
+  }
+
+  private failed({ cut, writer }: PointTaker, { message, code }: BackupError): void {
+    const { log, clock } = this.world
+    const pointAt = writer.newest?.takenMs
+    if (pointAt !== undefined && this.newest.pointAt === null)
+      this.newest = { pointAt, bytes: 0, currentMs: this.nowMs - (clock.wallMs() - pointAt) }
+    this.failure =
+      code === 'EOTHER' ? `${message}; if the store is full, enlarge it or lower backup.retention.ms` : message
+    if (cut?.isOverdue !== true) this.failures++
+    const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
+    this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
+    this.attemptedMs = hasAdvanced ? -Infinity : this.nowMs
+    if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
+    if (this.failureStreak === LOGGED_STREAK)
+      log.warn({ problem: this.failure }, 'cannot take a restore point; retrying')
+  }
+
+  private async collectGarbage(taker: PointTaker): Promise<void> {
+    try {
+      await taker.collectGarbage()
+      this.collectionFailure = null
+    } catch (error) {
+      this.failures++
+      this.collectionFailure = `cannot remove expired restore points: ${(error as Error).message}`
+    }
+    this.collectedMs = this.nowMs
+  }
+
+  private announce(): void {
+    const { membership, config } = this.deps
+    const others = unfencedBrokers(membership.image).filter((id) => id !== config.nodeId)
+    const epochs = others.map((id) => membership.image.brokers.get(id)?.epoch)
+    const news = JSON.stringify([epochs, this.newest, this.failure, this.collectionFailure])
+    if (news === this.announced) return
+    this.announced = news
+    const { status } = this
+    for (const id of others) this.call(id, 'announce', status).catch(() => (this.announced = ''))
+  }
+
+  private adopt({ pointAt, bytes, ageMs, failure }: BackupStatus): void {
+    if (this.taker !== null) return
+    // A taker that has just started may not be able to read the bucket.
+    if (pointAt !== null) this.newest = { pointAt, bytes, currentMs: this.nowMs - ageMs }
+    this.failure = failure
+    this.collectionFailure = null
+  }
+
+  private async confirm(): Promise<void> {
+    const { nodeId } = this.deps.config
+    if (!(await new Promise<boolean>((resolve) => this.refresh.refresh(resolve))))
+      throw new BackupError(`broker ${nodeId} cannot reach the controller`)
+    if (this.takerId !== nodeId) throw new BackupError(`broker ${nodeId} no longer takes the restore points`)
+  }
+
+  /** Why this cluster takes no points, whichever broker is asked. */
+  private get obstacle(): string | null {
+    const { ownership } = this.deps.tiering
+    const outdated = outdatedBrokers(this.deps.membership.image)
+    if (outdated.length > 0)
+      return `restore points require that all brokers run a release that supports them: upgrade broker ${outdated.join(', ')}, or unregister brokers that are gone`
+    return ownership.state === 'unconfirmed' && ownership.owner !== null ? null : ownership.problem
+  }
+
+  private get takerId(): number {
+    const brokers = [...this.deps.membership.image.brokers.values()]
+    const active = brokers.filter(({ fenced, shuttingDown }) => !fenced && !shuttingDown)
+    return active.length === 0 ? -1 : Math.min(...active.map(({ id }) => id))
+  }
+
+  /** An operator who has asked for more frequent snapshots gets points as often. */
+  private get intervalMs(): number {
+    const snapshots = this.deps.config.properties.get('remote.log.snapshot.interval.ms')
+    return Math.min(this.setting('backup.interval.ms'), snapshots === undefined ? Infinity : parseWhole(snapshots))
+  }
+
+  private get nowMs(): number {
+    return this.world.clock.monotonicUs() / 1000
+  }
+
+  private setting(name: string): number {
+    return parseWhole(brokerConfigValue(this.properties(), name))
+  }
+
+  private properties(): Properties {
+    const { membership, config } = this.deps
+    return brokerProperties(membership.image, config.nodeId, config.properties)
+  }
+}

@@ -1,0 +1,136 @@
+import { randomUuid, type Steps, type Uuid, type World } from '@millrace/base'
+import { type FollowedImage, partitionKey, type TopicImage } from '@millrace/metadata'
+import {
+  type BrokerCall,
+  type Bucket,
+  type CutCalls,
+  type LogNote,
+  type LogRange,
+  type PointContent,
+  type PointWriter,
+  uploadRanges,
+} from '@millrace/tiering'
+import { BackupError } from './backup-calls.ts'
+import { isCovered } from './coverage.ts'
+
+const NOTES_PER_CALL = 1000
+/** Small, because a point has only the parts that differ from its base. */
+const RECORDS_PER_IMAGE_PART = 200
+/** Compaction waits for a cut, so a long upload continues with a new one. */
+const MAX_CUT_US = 300_000_000
+
+export interface ClusterCutDeps {
+  readonly image: FollowedImage
+  readonly bucket: Bucket
+  readonly call: BrokerCall<CutCalls>
+  readonly writer: PointWriter
+  readonly brokers: readonly number[]
+  readonly coversAll: boolean
+  /** Resolves once the image has all that the controller has decided until now. */
+  refreshImage(): Promise<void>
+}
+
+/**
+ * One attempt at a cut. Each high watermark stands still from its note until all are noted, so the notes describe one instant. The metadata
+ * is read after that instant: if it still has the noted leader epoch, no other leader has acknowledged anything before it.
+ */
+export class ClusterCut {
+  uploadedBytes = 0
+  /** The cut was dropped only because its upload took long. */
+  isOverdue = false
+  private readonly world: Pick<World, 'clock' | 'random'>
+  private readonly deps: ClusterCutDeps
+  private readonly id: Uuid
+  private readonly deadlineUs: number
+  private readonly notes = new Map<string, LogNote>()
+  private readonly offsets = { planned: 0, uploaded: 0 }
+  private failure: BackupError | null = null
+
+  constructor(world: Pick<World, 'clock' | 'random'>, deps: ClusterCutDeps) {
+    this.world = world
+    this.deps = deps
+    this.id = randomUuid(world.random)
+    this.deadlineUs = world.clock.monotonicUs() + MAX_CUT_US
+  }
+
+  get progress(): string {
+    const { planned, uploaded } = this.offsets
+    if (planned === 0) return 'noting the offsets of all partitions'
+    if (uploaded === planned) return 'writing the restore point'
+    return `uploading records: ${Math.floor((100 * uploaded) / planned)}%, ${Math.round(this.uploadedBytes / 2 ** 20)} MiB`
+  }
+
+  /** Resolves when the bucket has all records of the cut. */
+  async run(): Promise<Omit<PointContent, 'retention'>> {
+    const { image, bucket, call, brokers, coversAll } = this.deps
+    const cut = this.id
+    try {
+      const counts = await Promise.all(brokers.map((id) => call(id, 'hold', { cut, coversAll })))
+      const takenMs = Math.floor(this.world.clock.wallMs())
+      await Promise.all([this.deps.refreshImage(), ...brokers.map((id) => call(id, 'release', { cut }))])
+      const imageParts = image.snapshotParts(RECORDS_PER_IMAGE_PART)
+      const topics = [...image.topics.values()].filter(({ name }) => isCovered(image, name, { coversAll }))
+      await Promise.all(brokers.map((id, at) => this.fetchNotes(id, counts[at] ?? 0)))
+      const led = await bucket.inTurns(this.notesByLeader(topics))
+      await Promise.all(Array.from(led, ([id, notes]) => this.upload(id, notes)))
+      if (this.failure !== null) throw this.failure
+      return { takenMs, imageParts, notes: [...led.values()].flat() }
+    } finally {
+      for (const id of brokers) this.end(id)
+    }
+  }
+
+  private async fetchNotes(brokerId: number, count: number): Promise<void> {
+    for (let from = 0; from < count; from += NOTES_PER_CALL)
+      for (const note of await this.deps.call(brokerId, 'notes', { cut: this.id, from, below: from + NOTES_PER_CALL }))
+        this.notes.set(partitionKey(note), note)
+  }
+
+  private *notesByLeader(topics: readonly TopicImage[]): Steps<ReadonlyMap<number, readonly LogNote[]>> {
+    const led = new Map<number, LogNote[]>(this.deps.brokers.map((id) => [id, []]))
+    let count = 0
+    for (const { name, partitions } of topics)
+      for (const partition of partitions) {
+        const note = this.notes.get(partitionKey(partition))
+        const notes = led.get(partition.leader)
+        if (notes === undefined || note?.leaderEpoch !== partition.leaderEpoch)
+          throw new BackupError(`${name}-${partition.partition} got a new leader during the cut`)
+        notes.push(note)
+        if (++count % NOTES_PER_CALL === 0) yield
+      }
+    return led
+  }
+
+  /** Never rejects, so that the next cut begins only when all uploads of this one have ended. */
+  private async upload(brokerId: number, notes: readonly LogNote[]): Promise<void> {
+    const { bucket, call, writer } = this.deps
+    const check = (next: LogRange): void => this.check(next)
+    const stored = (bytes: number, offsets: number): void => {
+      this.uploadedBytes += bytes
+      this.offsets.uploaded += offsets
+    }
+    try {
+      const { fresh, moved } = await bucket.inTurns(writer.plan(notes))
+      for (const { from, below } of [...fresh, ...moved]) this.offsets.planned += below - from
+      for (const ranges of [fresh, moved])
+        await uploadRanges({ call, writer, brokerId, cut: this.id, check, stored }, ranges)
+    } catch (error) {
+      this.failure ??= BackupError.from(error)
+    }
+    this.end(brokerId)
+  }
+
+  /** The upload of a compacted log is not interrupted, because it might have to begin again. */
+  private check(next: LogRange): void {
+    if (this.notes.get(partitionKey(next))?.isCompacted === true) return
+    if (this.failure !== null) throw this.failure
+    if (this.world.clock.monotonicUs() < this.deadlineUs) return
+    this.isOverdue = true
+    throw new BackupError(`the upload has not caught up yet (${this.progress})`)
+  }
+
+  /** A broker that misses this call ends the cut by itself. */
+  private end(brokerId: number): void {
+    this.deps.call(brokerId, 'end', { cut: this.id }).catch(() => undefined)
+  }
+}

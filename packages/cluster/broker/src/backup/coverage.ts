@@ -1,0 +1,59 @@
+import { isInternalTopic, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
+import { type ClusterImage, isFoundedWithBackups, topicSource } from '@millrace/metadata'
+import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
+import { parseBoolean, type Properties } from '@millrace/settings'
+import { inChunks } from '@millrace/tiering'
+
+/** Whether untiered topics without a setting of their own are covered. An upgrade must not begin to upload them unasked. */
+export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
+  const value = brokerProperties.get('log.backup.enable')
+  return value === undefined ? isFoundedWithBackups(image) : parseBoolean(value)
+}
+
+/** Whether restore points have the records of a topic. One that is being restored is incomplete. */
+export function isCovered(image: ClusterImage, topic: string, { coversAll }: { coversAll: boolean }): boolean {
+  if (isInternalTopic(topic) || topic === SCHEMAS_TOPIC) return true
+  if (topicSource(image, image.topicByName(topic)?.id ?? '') !== null) return false
+  const configs = image.configs({ kind: 'topic', name: topic })
+  const own = configs.get('backup.enable')
+  return own === undefined
+    ? coversAll || parseBoolean(configs.get('remote.storage.enable') ?? 'false')
+    : parseBoolean(own)
+}
+
+export function countUncovered(image: ClusterImage, brokerProperties: Properties): number {
+  const coverage = { coversAll: coversAllTopics(image, brokerProperties) }
+  return [...image.topics.values()].filter(({ name }) => !isCovered(image, name, coverage)).length
+}
+
+/** The brokers that take part in a cut. */
+export function unfencedBrokers({ brokers }: ClusterImage): number[] {
+  return [...brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id)
+}
+
+/** The brokers that keep the cluster from taking restore points. */
+export function outdatedBrokers({ brokers }: ClusterImage): number[] {
+  return [...brokers.values()]
+    .filter(({ protocolVersion }) => protocolVersion < RESTORE_POINTS_SINCE)
+    .map(({ id }) => id)
+}
+
+/** Values that differ whenever the metadata that a restore brings back has changed. Compare them by identity. */
+export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
+  const marks: unknown[] = []
+  for (const chunk of inChunks(eachMark(image), 10_000)) {
+    marks.push(...chunk)
+    yield
+  }
+  return marks
+}
+
+/** An image replaces the objects that change, so their identities are enough. */
+function* eachMark(image: ClusterImage): Iterable<unknown> {
+  for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
+  for (const kind of ['topic', 'group'] as const) yield* image.configured(kind).values()
+  for (const [name, configs] of image.configured('broker')) if (/^\d*$/.test(name)) yield configs
+  yield* [image.quotas, ...image.features.values()]
+  yield* image.acls
+  yield* image.scramUsers.values()
+}

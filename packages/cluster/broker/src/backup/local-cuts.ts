@@ -1,0 +1,290 @@
+import {
+  ErrorCode,
+  IoError,
+  LIMITS,
+  type ObjectCall,
+  type ObjectDone,
+  type Timer,
+  type Uuid,
+  type World,
+} from '@millrace/base'
+import { type ClusterImage, mayUpload, type PartitionImage } from '@millrace/metadata'
+import type { LogSlice } from '@millrace/storage'
+import {
+  type Bucket,
+  type CutCalls,
+  deletableEnd,
+  type Extent,
+  inChunks,
+  type LogNote,
+  type LogRange,
+  PackWriter,
+} from '@millrace/tiering'
+import type { BrokerReplica, CutPin } from '../replicas/replica.ts'
+import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { BrokerTiering } from '../tiering/broker-tiering.ts'
+import { BackupError } from './backup-calls.ts'
+import { isCovered } from './coverage.ts'
+
+/** The longest that producers wait if the taker fails during a cut, plus a little for each replica. */
+const HOLD_US = 500_000
+const HOLD_US_PER_REPLICA = 10
+/** The longest that retention waits for an upload. */
+const RETENTION_WAIT_US = 30_000_000
+/** A cut ends if its taker is silent for this long. */
+const IDLE_US = 30_000_000
+const READ_TIMEOUT_US = 30_000_000
+const REPLICAS_PER_TURN = 5000
+/** After more leader epochs than this between two points, a log is uploaded again. */
+const NOTED_EPOCHS = 16
+
+export interface LocalCutsDeps {
+  readonly brokerId: number
+  readonly image: ClusterImage
+  readonly replicas: ReplicaSlots
+  readonly tiering: BrokerTiering
+  readonly bucket: Bucket
+}
+
+interface LocalCut {
+  readonly id: Uuid
+  /** The pins share it, so one assignment frees all high watermarks. */
+  readonly hold: { isActive: boolean }
+  readonly pinned: BrokerReplica[]
+  readonly notes: LogNote[]
+  readonly packs: Map<string, Uint8Array>
+  readonly holdTimer: Timer
+  idleTimer: Timer | null
+  runningCalls: number
+}
+
+/** This broker's part of a cut: it holds and notes the high watermarks that it leads, and uploads what the taker asks for. */
+export class LocalCuts {
+  uploadedBytes = 0
+  readonly calls: CutCalls = {
+    prepare: (coverage) => this.prepare(coverage),
+    hold: (request) => {
+      this.begin(request.cut)
+      return this.within(request.cut, (cut) => this.hold(cut, request))
+    },
+    release: ({ cut: id }) =>
+      this.within(id, (cut) => {
+        if (!this.release(cut)) throw new BackupError('the brokers did not all note their offsets in time')
+      }),
+    notes: ({ cut: id, from, below }) => this.within(id, ({ notes }) => notes.slice(from, below)),
+    fill: ({ cut: id, pack, ranges }) => this.within(id, (cut) => this.fill(cut, pack, ranges)),
+    store: ({ cut: id, pack, key }) => this.within(id, (cut) => this.store(cut, pack, key)),
+    end: ({ cut: id }) => this.within(id, () => this.end()),
+  }
+  private readonly world: World
+  private readonly deps: LocalCutsDeps
+  private cut: LocalCut | null = null
+  private preparedCount = 0
+  private isStopped = false
+
+  constructor(world: World, deps: LocalCutsDeps) {
+    this.world = world
+    this.deps = deps
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.end()
+  }
+
+  private end(): void {
+    const { cut } = this
+    if (cut === null) return
+    this.cut = null
+    this.release(cut)
+    cut.idleTimer?.cancel()
+    const deferred = cut.pinned.flatMap(({ pin }) => pin?.deferredRetention ?? [])
+    for (const replica of cut.pinned) replica.pin = null
+    // It ends when the broker stops.
+    this.inTurns(deferred, LIMITS.replicasPerTurn, (applyRetention) => applyRetention()).catch(() => undefined)
+  }
+
+  private async prepare(coverage: { coversAll: boolean }): Promise<string> {
+    const { tiering } = this.deps
+    const refusal = tiering.ownership.writeError(tiering.store.url)
+    if (refusal !== null) throw refusal
+    let [count, epochs, offsets] = [0, 0, 0]
+    await this.eachLed(coverage, ({ machine, logStart, tierHead }) => {
+      count++
+      epochs += machine.leaderEpoch
+      // Within a leader epoch these only rise.
+      offsets = (offsets + machine.highWatermark + logStart + (tierHead?.version ?? 0)) % 2 ** 50
+    })
+    this.preparedCount = count
+    return `${count} ${epochs} ${offsets}`
+  }
+
+  private begin(id: Uuid): void {
+    this.end()
+    if (this.isStopped) return
+    const holdTimer = this.world.timers.after(HOLD_US + HOLD_US_PER_REPLICA * this.preparedCount, () =>
+      this.release(cut),
+    )
+    const cut: LocalCut = {
+      id,
+      hold: { isActive: true },
+      pinned: [],
+      notes: [],
+      packs: new Map(),
+      holdTimer,
+      idleTimer: null,
+      runningCalls: 0,
+    }
+    this.cut = cut
+  }
+
+  private async hold(cut: LocalCut, coverage: { coversAll: boolean }): Promise<number> {
+    const retainsUntilUs = this.world.clock.monotonicUs() + RETENTION_WAIT_US
+    await this.eachLed(coverage, (replica) => {
+      this.check(cut.id)
+      const { log, machine, producers } = replica
+      const stableEnd = Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark))
+      replica.pin = {
+        hold: cut.hold,
+        stableEnd,
+        generation: log.generation,
+        purgedEnd: 0,
+        retainsUntilUs,
+        deferredRetention: null,
+      }
+      cut.pinned.push(replica)
+      cut.notes.push(takeNote(replica))
+    })
+    return cut.notes.length
+  }
+
+  /** Returns whether the hold was still active. */
+  private release(cut: LocalCut): boolean {
+    if (!cut.hold.isActive) return false
+    cut.hold.isActive = false
+    cut.holdTimer.cancel()
+    for (const replica of cut.pinned) if (replica.lag > 0) replica.step({ kind: 'released' })
+    return true
+  }
+
+  private async fill(cut: LocalCut, name: string, ranges: readonly LogRange[]): Promise<readonly Extent[]> {
+    const { bucket, tiering } = this.deps
+    const pack = new PackWriter(name)
+    const extents = await pack.fill(ranges, async (range) => {
+      const { bytes, parts } = await this.read(cut, range)
+      await bucket.call<void>((done) => tiering.uploads.throttle(bytes, () => done(null)))
+      return parts
+    })
+    cut.packs.set(name, pack.content)
+    return extents
+  }
+
+  /** Rejects unless the log still has what it had at the cut. Its leadership may have moved. */
+  private async read(cut: LocalCut, range: LogRange): Promise<LogSlice> {
+    const replica = this.deps.replicas.local(range.topicId, range.partition)
+    const unchanged = (): BrokerReplica => {
+      this.check(cut.id)
+      if (replica?.outOfService === ErrorCode.NONE && isIntact(replica, replica.pin, range.from)) return replica
+      throw new BackupError(`records of ${this.name(range)} were deleted or moved before they were uploaded`)
+    }
+    const { log } = unchanged()
+    const slice = await this.deps.bucket
+      .call<LogSlice>((done) => this.readLog(log, range, done))
+      .catch((error: Error) => {
+        throw new BackupError(`cannot read ${this.name(range)} at offset ${range.from}: ${error.message}`)
+      })
+    unchanged()
+    if (slice.bytes === 0) throw new BackupError(`${this.name(range)} has no records at offset ${range.from}`)
+    return slice
+  }
+
+  /** Even a cached read completes in a later turn, so that uploads never hold up clients. */
+  private readLog(log: BrokerReplica['log'], { from, below }: LogRange, done: ObjectDone<LogSlice>): ObjectCall {
+    const { timers } = this.world
+    const cached = log.readProven(from, LIMITS.uploadPieceBytes, below, (error, slice) => {
+      timer.cancel()
+      done(error, slice)
+    })
+    const timer: Timer =
+      cached === null
+        ? timers.after(READ_TIMEOUT_US, () =>
+            done(new IoError('EAGAIN', log.topic, 'the disk does not respond'), NO_SLICE),
+          )
+        : timers.after(0, () => done(null, cached))
+    return timer
+  }
+
+  private async store({ packs }: LocalCut, pack: string, key: string): Promise<void> {
+    const content = packs.get(pack) as Uint8Array
+    packs.delete(pack)
+    await this.deps.bucket.put(key, content)
+    this.uploadedBytes += content.length
+  }
+
+  private async within<T>(id: Uuid, work: (cut: LocalCut) => T | Promise<T>): Promise<T> {
+    const cut = this.check(id)
+    cut.idleTimer?.cancel()
+    cut.runningCalls++
+    try {
+      return await work(cut)
+    } finally {
+      if (--cut.runningCalls === 0 && this.cut === cut)
+        cut.idleTimer = this.world.timers.after(IDLE_US, () => this.end())
+    }
+  }
+
+  private check(id: Uuid): LocalCut {
+    if (this.cut?.id !== id) throw new BackupError(`broker ${this.deps.brokerId} has given up the cut`)
+    return this.cut
+  }
+
+  /** Rejects at a covered partition whose high watermark may be below what an earlier leader has acknowledged. */
+  private eachLed(coverage: { coversAll: boolean }, visit: (replica: BrokerReplica) => void): Promise<void> {
+    const { replicas, image, brokerId } = this.deps
+    let last = { topic: '', isCovered: false }
+    return this.inTurns(replicas.slots(), REPLICAS_PER_TURN, ({ image: partition, replica }: ReplicaSlot) => {
+      const { topic, leader } = partition
+      if (leader !== brokerId) return
+      if (topic !== last.topic) last = { topic, isCovered: isCovered(image, topic, coverage) }
+      if (!last.isCovered) return
+      if (replica?.machine.latestKnown === true && mayUpload(partition)) return visit(replica)
+      throw new BackupError(
+        `the leader of ${this.name(partition)} does not know its high watermark yet; start the brokers of its other replicas`,
+      )
+    })
+  }
+
+  private async inTurns<T>(items: Iterable<T>, perTurn: number, visit: (item: T) => void): Promise<void> {
+    for (const chunk of inChunks(items, perTurn)) {
+      for (const item of chunk) visit(item)
+      if (chunk.length === perTurn) await this.deps.bucket.sleep(0)
+    }
+  }
+
+  private name({ topicId, partition }: Pick<PartitionImage, 'topicId' | 'partition'>): string {
+    return `${this.deps.image.topics.get(topicId)?.name ?? topicId}-${partition}`
+  }
+}
+
+const NO_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: 0 }
+
+function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boolean {
+  return pin?.generation === log.generation && from >= Math.max(log.logStart, pin.purgedEnd)
+}
+
+function takeNote({ topicId, partition, log, machine, logStart, tierHead, settings }: BrokerReplica): LogNote {
+  const tailOffset = Math.max(machine.logStart, log.logStart, deletableEnd(tierHead))
+  return {
+    topicId,
+    partition,
+    startOffset: logStart,
+    tailOffset,
+    endOffset: Math.max(machine.highWatermark, tailOffset),
+    head: tierHead,
+    leaderEpoch: machine.leaderEpoch,
+    epochs: log.inspection.epochs.entries.slice(-NOTED_EPOCHS),
+    purgedEnd: log.purgedEnd,
+    localBytes: log.sizeBytes,
+    isCompacted: settings.log.cleanupPolicy.includes('compact'),
+  }
+}

@@ -1,0 +1,166 @@
+import type { Uuid, World } from '@millrace/base'
+import type { FollowedImage } from '@millrace/metadata'
+import {
+  brokerConfigValue,
+  type ConfigKey,
+  parseWhole,
+  type Properties,
+  TOPIC_KEYS,
+  topicConfigValue,
+} from '@millrace/settings'
+import {
+  type BrokerCall,
+  type Bucket,
+  expirePoints,
+  inChunks,
+  type KeptHeads,
+  oldestHeads,
+  type Owner,
+  PointWriter,
+  type References,
+} from '@millrace/tiering'
+import type { TrustedClock } from '../clock/trusted-clock.ts'
+import { type BackupCalls, BackupError, type TakenPoint } from './backup-calls.ts'
+import { ClusterCut } from './cluster-cut.ts'
+import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrokers } from './coverage.ts'
+
+const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
+const HEADS_PER_CALL = 1000
+const PROTECTION_ENDS =
+  'the store has refused writes for longer than backup.retention.ms; deleted records of tiered topics are now removed although the newest restore point has them'
+
+export interface PointTakerDeps {
+  readonly owner: Owner
+  readonly image: FollowedImage
+  readonly clock: TrustedClock
+  readonly bucket: Bucket
+  readonly call: BrokerCall<BackupCalls>
+  /** The current settings of this broker. */
+  readonly properties: () => Properties
+  /** Brings the image up to date, and rejects unless this broker is still the taker. */
+  readonly confirm: () => Promise<void>
+}
+
+/** Takes points and removes expired ones, never both at once. It lasts while this broker is the taker for one owner. */
+export class PointTaker {
+  readonly writer: PointWriter
+  /** The running or last cut of the latest attempt. */
+  cut: ClusterCut | null = null
+  private readonly world: Pick<World, 'clock' | 'random' | 'log'>
+  private readonly deps: PointTakerDeps
+  /** The state of the cluster shortly before the newest point. */
+  private marks: readonly unknown[] = []
+  /** Since when the store has refused all points, as a full one does. */
+  private refusedSinceUs: number | null = null
+
+  constructor(world: Pick<World, 'clock' | 'random' | 'log'>, deps: PointTakerDeps) {
+    this.world = world
+    this.deps = deps
+    this.writer = new PointWriter(deps.bucket, world, deps.owner)
+  }
+
+  /** Resolves with null if nothing has changed since the newest point, unless a point is requested. */
+  async take({ isRequested }: { isRequested: boolean }): Promise<TakenPoint | null> {
+    this.cut = null
+    try {
+      await this.writer.open()
+      await this.deps.confirm()
+      const { brokers, coversAll } = this
+      const marks = await this.prepare(brokers, { coversAll })
+      const isSame = marks.length === this.marks.length && marks.every((mark, at) => mark === this.marks[at])
+      if (isRequested) await this.writer.verify()
+      const point = isSame && !isRequested && !this.writer.needsPoint ? null : await this.write(brokers, { coversAll })
+      this.marks = marks
+      this.refusedSinceUs = null
+      return point
+    } catch (thrown) {
+      const error = BackupError.from(thrown)
+      this.refusedSinceUs = error.code === 'EOTHER' ? (this.refusedSinceUs ?? this.world.clock.monotonicUs()) : null
+      throw error
+    }
+  }
+
+  /** Removes what has expired, and tells the brokers what their sweeps have to keep. */
+  async collectGarbage(): Promise<void> {
+    const { bucket, owner, clock, image } = this.deps
+    const { coversAll, refusedSinceUs } = this
+    await this.deps.confirm()
+    const retentionMs = parseWhole(brokerConfigValue(this.deps.properties(), 'backup.retention.ms'))
+    const corrected = clock.timestampCorrection()
+    const ageMs = (takenMs: number): number =>
+      takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
+    const kept = await expirePoints(bucket, { owner, retentionMs, ageMs })
+    // Otherwise the newest point would keep a full store full, and so prevent its own successor.
+    const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
+    if (isStuck) this.world.log.warn({ url: bucket.url }, PROTECTION_ENDS)
+    await this.protect(isStuck ? [] : kept)
+    await this.writer.open()
+    await this.writer.verify()
+    if (refusedSinceUs === null) return
+    await this.writer.removeAbandoned((topicId) => {
+      const topic = image.topics.get(topicId)
+      return topic !== undefined && isCovered(image, topic.name, { coversAll })
+    })
+  }
+
+  private get brokers(): number[] {
+    return unfencedBrokers(this.deps.image)
+  }
+
+  private get coversAll(): boolean {
+    return coversAllTopics(this.deps.image, this.deps.properties())
+  }
+
+  /** Rejects if a cut would fail, so that no producer waits for it. */
+  private async prepare(brokers: readonly number[], coverage: { coversAll: boolean }): Promise<unknown[]> {
+    const { image, bucket, call } = this.deps
+    for (const { topic, partition } of image.partitionsThatAre('leaderless'))
+      if (isCovered(image, topic, coverage))
+        throw new BackupError(
+          `${topic}-${partition} has no leader; start its brokers, or set backup.enable=false for the topic`,
+        )
+    const marks = await bucket.inTurns(metadataMarks(image))
+    return [...marks, ...(await Promise.all(brokers.map((id) => call(id, 'prepare', coverage))))]
+  }
+
+  private async write(brokers: readonly number[], { coversAll }: { coversAll: boolean }): Promise<TakenPoint> {
+    const { image, bucket, call, confirm } = this.deps
+    const { writer } = this
+    const cut = new ClusterCut(this.world, { image, bucket, call, writer, brokers, coversAll, refreshImage: confirm })
+    this.cut = cut
+    const content = await cut.run()
+    const properties = this.deps.properties()
+    const retention = Object.fromEntries(
+      RETENTION.map((name) => [name, topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), properties).value]),
+    )
+    await confirm()
+    return {
+      ...(await writer.write({ ...content, retention })),
+      partitions: content.notes.length,
+      logBytes: writer.bytes,
+      uploadedBytes: cut.uploadedBytes,
+      uncoveredTopics: countUncovered(image, properties),
+    }
+  }
+
+  /** A broker that misses this keeps more than it has to, until the next time. */
+  private async protect(references: readonly References[]): Promise<void> {
+    const { image, call } = this.deps
+    const isReferred = (topicId: Uuid): boolean => references.some(({ tieredTopics }) => tieredTopics.has(topicId))
+    const purgeable = [...image.deletedTieredTopics.keys()].filter((topicId) => !isReferred(topicId))
+    const inform = async (brokerId: number): Promise<void> => {
+      await call(brokerId, 'protect', { kept: [], purgeable })
+      for (const partitions of inChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
+        const kept = partitions.flatMap(({ topicId, partition }): KeptHeads[] => {
+          const head = image.tierHead(topicId, partition)
+          // The next point has the current head or a later one.
+          return head === null
+            ? []
+            : [{ topicId, partition, heads: [...oldestHeads(references, { topicId, partition }), head] }]
+        })
+        await call(brokerId, 'protect', { kept, purgeable: [] })
+      }
+    }
+    await Promise.allSettled(this.brokers.map(inform))
+  }
+}

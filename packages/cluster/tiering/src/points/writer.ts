@@ -1,0 +1,291 @@
+import { assert, IoError, LIMITS, type Steps, type Uuid, type World } from '@millrace/base'
+import { partitionKey } from '@millrace/metadata'
+import { type Owner, ownerName } from '../ownership/owners.ts'
+import { type Bucket, damageIn } from '../restore/bucket.ts'
+import type { LogNote, LogRange } from './calls.ts'
+import { keptExtents, missingRanges, withExtent } from './chain.ts'
+import { removeData } from './expiry.ts'
+import {
+  type Catalog,
+  EMPTY_CATALOG,
+  EMPTY_HEADER,
+  encodePoint,
+  type Extent,
+  inChunks,
+  type PointHeader,
+  type SavedLog,
+  savedLog,
+} from './format.ts'
+import { dataKey, type ListedPoint, newDataName, newPointKey } from './keys.ts'
+import { listPoints, loadPoint } from './reader.ts'
+
+const LOGS_PER_STEP = 500
+/** A pack is sparse if less than this share of it is in use. */
+const SPARSE_SHARE = 1 / 4
+/** Limits what one point uploads besides new records. */
+const MAX_SPARSE_PACKS = 256
+
+/** A consistent cut with its metadata. */
+export interface PointContent extends Pick<PointHeader, 'retention'> {
+  readonly takenMs: number
+  readonly notes: readonly LogNote[]
+  readonly imageParts: Iterable<Uint8Array>
+}
+
+/** Ranges that share packs, in the order of their upload. */
+export interface UploadPlan {
+  /** Logs that get shorter while they wait come first. */
+  readonly fresh: readonly LogRange[]
+  /** Old records get packs of their own, which would otherwise soon be sparse again. */
+  readonly moved: readonly LogRange[]
+}
+
+/** Writes the points of one owner. Extents that were uploaded for a dropped cut serve the next one. */
+export class PointWriter {
+  readonly owner: Owner
+  private readonly bucket: Bucket
+  private readonly world: Pick<World, 'random' | 'log'>
+  /** Of the next point; 0 while the newest one has to be read. */
+  private sequence = 0
+  private previous: ListedPoint | null = null
+  private header = EMPTY_HEADER
+  private base = EMPTY_CATALOG
+  /** The size of the points that were written since their base. */
+  private deltaBytes = 0
+  /** By `partitionKey`. Their extents are in the bucket, but may have holes. */
+  private logs = new Map<string, SavedLog>()
+  private sparsePacks: ReadonlySet<string> = new Set()
+  private logBytes = 0
+
+  constructor(bucket: Bucket, world: Pick<World, 'random' | 'log'>, owner: Owner) {
+    this.bucket = bucket
+    this.world = world
+    this.owner = owner
+  }
+
+  /** Null if there is none, or it is known to be damaged. */
+  get newest(): ListedPoint | null {
+    return this.previous
+  }
+
+  /** The size of the extents of the last point that this writer wrote. */
+  get bytes(): number {
+    return this.logBytes
+  }
+
+  /** Continues the newest point in the bucket, unless it does so already. */
+  async open(): Promise<void> {
+    if (this.sequence > 0) return
+    const points = await this.list()
+    this.previous = null
+    this.logs = new Map()
+    this.base = EMPTY_CATALOG
+    this.header = EMPTY_HEADER
+    for (const point of points.toReversed()) if (await this.load(point, points.at(-1))) break
+    await this.verify()
+    this.sequence = (points.at(-1)?.sequence ?? 0) + 1
+  }
+
+  /** Compares the extents with a listing. Those of missing, truncated and sparse packs are uploaded again for the next point. */
+  async verify(): Promise<void> {
+    const prefix = dataKey(this.owner, '')
+    const sizes = new Map<string, number>()
+    for (const objects of inChunks((await this.bucket.list({ prefix })).objects, 10 * LOGS_PER_STEP)) {
+      for (const { key, bytes } of objects) sizes.set(key.slice(prefix.length), bytes)
+      await this.bucket.sleep(0)
+    }
+    const lost = await this.bucket.inTurns(this.dropLostExtents(sizes))
+    const { base } = this.header
+    if (base !== null && sizes.get(base.name) !== base.bytes) lost.add(base.name)
+    const used = await this.bucket.inTurns(this.usedBytes())
+    const sparse = [...used.keys()].filter((pack) => (used.get(pack) ?? 0) < SPARSE_SHARE * (sizes.get(pack) ?? 0))
+    this.sparsePacks = new Set(sparse.slice(0, MAX_SPARSE_PACKS))
+    if (lost.size === 0) return
+    this.previous = null
+    this.dropBase()
+    this.world.log.warn(
+      { prefix, count: lost.size, objects: [...lost].slice(0, 10) },
+      'objects of restore points are missing or truncated; the next point uploads their records again; check the lifecycle rules of the bucket',
+    )
+  }
+
+  /** Whether a new point is needed even if the cluster has not changed. */
+  get needsPoint(): boolean {
+    return this.previous === null
+  }
+
+  /** Decides what the leader that took these notes has to upload. */
+  *plan(notes: readonly LogNote[]): Steps<UploadPlan> {
+    const [shrinking, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
+    for (const chunk of inChunks(notes, LOGS_PER_STEP)) {
+      for (const note of chunk) {
+        const key = partitionKey(note)
+        const before = this.logs.get(key)
+        const extents = keptExtents(before?.extents ?? [], note, this.sparsePacks)
+        if (extents !== before?.extents || !hasBounds(before, note)) this.logs.set(key, savedLog(note, extents))
+        const savedEnd = before?.extents.at(-1)?.endOffset ?? 0
+        const isShrinking = note.tailOffset > savedEnd && note.localBytes <= LIMITS.packBytes
+        const fresh = isShrinking ? shrinking : note.isCompacted ? compacted : others
+        for (const range of missingRanges(extents, note)) (range.below <= savedEnd ? moved : fresh).push(range)
+      }
+      yield
+    }
+    return { fresh: [...shrinking, ...compacted, ...others], moved }
+  }
+
+  newPack(): { readonly pack: string; readonly key: string } {
+    const pack = newDataName('pack', this.sequence, this.world.random)
+    return { pack, key: dataKey(this.owner, pack) }
+  }
+
+  /** The extent is in the bucket. */
+  add(range: LogRange, extent: Extent): void {
+    const key = partitionKey(range)
+    const log = this.logs.get(key) as SavedLog
+    this.logs.set(key, savedLog(log, withExtent(log.extents, extent)))
+  }
+
+  /** Writes the point, once all planned ranges were added. */
+  async write(content: PointContent): Promise<ListedPoint> {
+    const { bucket, owner, sequence } = this
+    const { takenMs, retention } = content
+    const points = await this.list()
+    if ((points.at(-1)?.sequence ?? 0) >= sequence) {
+      this.sequence = 0
+      throw new IoError('EAGAIN', bucket.url, 'another restore point was written meanwhile')
+    }
+    const { catalog, tieredTopics, logBytes } = await bucket.inTurns(this.assemble(content, points[0]?.sequence ?? 0))
+    if (this.deltaBytes > (this.header.base?.bytes ?? LIMITS.unbasedPointBytes)) await this.writeBase(catalog)
+    // If the write fails, it may still land.
+    this.header = { base: this.header.base, retention, tieredTopics }
+    const key = newPointKey({ owner, sequence, takenMs }, this.world.random)
+    const bytes = await this.upload(key, encodePoint(this.header, catalog, this.base))
+    this.deltaBytes = bytes + (this.header.base === null ? 0 : this.deltaBytes)
+    this.logBytes = logBytes
+    this.sequence++
+    return (this.previous = { key, bytes, owner, sequence, takenMs })
+  }
+
+  /** Makes room in a full store: removes the packs of dropped cuts that the next point would not use. */
+  async removeAbandoned(isCovered: (topicId: Uuid) => boolean): Promise<void> {
+    for (const [key, { topicId }] of this.logs) if (!isCovered(topicId)) this.logs.delete(key)
+    const used = await this.bucket.inTurns(this.usedBytes())
+    const newest = (await this.list()).at(-1)?.sequence ?? 0
+    await removeData(
+      this.bucket,
+      dataKey(this.owner, ''),
+      ({ sequence, name }) => sequence > newest && !used.has(name) && name !== this.header.base?.name,
+    )
+  }
+
+  private async list(): Promise<readonly ListedPoint[]> {
+    return (await listPoints(this.bucket)).filter(({ owner }) => ownerName(owner) === ownerName(this.owner))
+  }
+
+  /** Returns false if the point is damaged. Garbage collection relies on each point using only the objects of its direct predecessor. */
+  private async load(point: ListedPoint, newest: ListedPoint | undefined): Promise<boolean> {
+    try {
+      const { header, base, catalog } = await loadPoint(this.bucket, point)
+      this.header = { ...header, base: point === newest ? header.base : null }
+      if (point !== newest) return true
+      this.previous = point
+      this.base = base
+      this.deltaBytes = point.bytes
+      this.logs = new Map(catalog.logs)
+      return true
+    } catch (error) {
+      const problem = damageIn(error)
+      this.world.log.warn(
+        { key: point.key, problem },
+        'a restore point is damaged; the next one uploads all records again',
+      )
+      return false
+    }
+  }
+
+  private dropBase(): void {
+    this.header = { ...this.header, base: null }
+    this.base = EMPTY_CATALOG
+  }
+
+  private async writeBase(catalog: Catalog): Promise<void> {
+    const name = newDataName('base', this.sequence, this.world.random)
+    const bytes = await this.upload(dataKey(this.owner, name), encodePoint(EMPTY_HEADER, catalog, EMPTY_CATALOG))
+    this.header = { ...this.header, base: { name, bytes } }
+    this.base = catalog
+    this.deltaBytes = 0
+  }
+
+  private async upload(key: string, frames: Generator<Uint8Array, void>): Promise<number> {
+    let bytes = 0
+    function* counted(): Generator<Uint8Array, void> {
+      for (const frame of frames) {
+        bytes += frame.length
+        yield frame
+      }
+    }
+    await this.bucket.upload(key, counted())
+    return bytes
+  }
+
+  /** Also forgets the logs that the cut does not have. */
+  private *assemble(
+    content: PointContent,
+    oldestSequence: number,
+  ): Steps<{ catalog: Catalog; tieredTopics: Record<Uuid, number>; logBytes: number }> {
+    const stillKept = Object.entries(this.header.tieredTopics).filter(([, last]) => last >= oldestSequence)
+    const tieredTopics = Object.fromEntries(stillKept)
+    const [logs, next] = [new Map<string, SavedLog>(), new Map<string, SavedLog>()]
+    let logBytes = 0
+    for (const note of content.notes) {
+      const key = partitionKey(note)
+      const log = this.logs.get(key) as SavedLog
+      assert(missingRanges(log.extents, note).length === 0, 'a restore point lacks records of its cut')
+      if (log.head !== null) tieredTopics[log.topicId] = this.sequence
+      logBytes += log.bytes
+      next.set(key, log)
+      if (logs.set(key, log).size % LOGS_PER_STEP === 0) yield
+    }
+    this.logs = next
+    const imageParts: Uint8Array[] = []
+    for (const part of content.imageParts) {
+      imageParts.push(part)
+      yield
+    }
+    return { catalog: { imageParts, logs }, tieredTopics, logBytes }
+  }
+
+  /** Returns the names of their packs. */
+  private *dropLostExtents(sizes: ReadonlyMap<string, number>): Steps<Set<string>> {
+    const lost = new Set<string>()
+    const isStored = ({ pack, at, bytes }: Extent): boolean => at + bytes <= (sizes.get(pack) ?? 0)
+    for (const chunk of inChunks(this.logs, LOGS_PER_STEP)) {
+      for (const [key, log] of chunk.filter(([, { extents }]) => !extents.every(isStored))) {
+        for (const extent of log.extents) if (!isStored(extent)) lost.add(extent.pack)
+        this.logs.set(key, savedLog(log, log.extents.filter(isStored)))
+      }
+      yield
+    }
+    return lost
+  }
+
+  private *usedBytes(): Steps<ReadonlyMap<string, number>> {
+    const used = new Map<string, number>()
+    for (const chunk of inChunks(this.logs.values(), LOGS_PER_STEP)) {
+      for (const { extents } of chunk)
+        for (const { pack, bytes } of extents) used.set(pack, (used.get(pack) ?? 0) + bytes)
+      yield
+    }
+    return used
+  }
+}
+
+function hasBounds(log: SavedLog, note: LogNote): boolean {
+  const hasHead = log.head?.version === note.head?.version && log.head?.startOffset === note.head?.startOffset
+  return (
+    hasHead &&
+    log.startOffset === note.startOffset &&
+    log.tailOffset === note.tailOffset &&
+    log.endOffset === note.endOffset
+  )
+}

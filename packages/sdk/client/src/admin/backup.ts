@@ -1,0 +1,96 @@
+import { argument, ErrorCode, MillraceError } from '@millrace/base'
+import { BackUpClusterApi, type BackUpClusterResponse, DescribeConfigsApi } from '@millrace/protocol'
+import { checkResponse } from '../cluster/check-response.ts'
+import { callback } from '../options.ts'
+import { argumentsOf, limits, OPTIONS } from './arguments.ts'
+import { describeCluster } from './brokers.ts'
+import type { AdminCall, CallOptions } from './calls.ts'
+
+const { objectOf, optional } = argument
+const POLL_MS = 100
+const BROKER_RESOURCE = 4
+
+/** Options of `admin.backUpCluster`. */
+export interface BackupOptions extends CallOptions {
+  /** Called whenever the backup has advanced. */
+  readonly onProgress?: (progress: string) => void
+}
+
+/** A complete restore point. */
+export interface BackupReport {
+  /** The instant that it restores, in milliseconds since the Unix epoch. */
+  readonly takenAt: number
+  /** Its object in the bucket. */
+  readonly key: string
+  readonly partitions: number
+  /** The size of its records, without those in the remote tier. */
+  readonly bytes: number
+  /** How much of that was not in the bucket yet. */
+  readonly uploadedBytes: number
+  /** The number of topics whose records it lacks because of `backup.enable`. */
+  readonly uncoveredTopics: number
+}
+
+/** The state of a cluster's restore points. */
+export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTopics'> {
+  /** The time of the newest point, in milliseconds since the Unix epoch; null if none is known. */
+  readonly pointAt: number | null
+  /** Since that point, or since the last check that nothing had changed. Without a point, since the broker started. */
+  readonly ageMs: number
+  readonly intervalMs: number
+  /** Why the last attempt has failed; null if it has not. Single failures are normal during elections. */
+  readonly failure: string | null
+}
+
+export const BACKUP = argumentsOf({
+  options: optional(objectOf<BackupOptions>(OPTIONS, { ...limits, onProgress: optional(callback) })),
+})
+
+export async function backUpCluster(call: AdminCall, { onProgress }: BackupOptions): Promise<BackupReport> {
+  const { world } = call.cluster
+  const backupId = world.uuid()
+  for (let shown = ''; ;) {
+    const { progress, report } = await call.retrying('backup', () => follow(call, backupId))
+    if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as BackupReport
+    if (progress !== shown) onProgress?.((shown = progress))
+    await new Promise<void>((resolve) => world.after(POLL_MS, resolve))
+  }
+}
+
+export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
+  return call.retrying('describe the backups', async () => {
+    const broker = await lowestBroker(call)
+    const { results } = await (
+      await call.connection(broker)
+    ).send(DescribeConfigsApi, {
+      resources: [
+        { resourceType: BROKER_RESOURCE, resourceName: String(broker), configurationKeys: ['backup.status'] },
+      ],
+      includeSynonyms: false,
+      includeDocumentation: false,
+    })
+    for (const result of results) checkResponse(result, 'describe the backups')
+    return JSON.parse(results[0]?.configs[0]?.value ?? 'null') as BackupStatus | null
+  })
+}
+
+/** If the broker fails, the next one asks for a point of its own. */
+async function follow(call: AdminCall, backupId: string): Promise<BackUpClusterResponse> {
+  const broker = await lowestBroker(call)
+  const connection = await call.connection(broker)
+  if (!connection.supports(BackUpClusterApi))
+    throw new MillraceError('REQUEST_REFUSED', `Broker ${broker} does not take restore points.`, {
+      fix: 'Run a release of Millrace that supports them, and set remote.log.storage.url on all brokers.',
+    })
+  const response = await connection.send(BackUpClusterApi, { backupId })
+  if (response.errorCode === ErrorCode.POLICY_VIOLATION)
+    throw new MillraceError('REQUEST_REFUSED', `The cluster cannot take a restore point: ${response.errorMessage}`, {
+      fix: 'Correct the cause, and run the backup again.',
+    })
+  checkResponse(response, 'backup')
+  return response
+}
+
+async function lowestBroker(call: AdminCall): Promise<number> {
+  return Math.min(...(await describeCluster(call)).brokers.map(({ id }) => id))
+}
