@@ -185,6 +185,9 @@ const AT = 'use the newest restore point that is not after this time, such as "2
 
 export function addBackup(program: Command): void {
   const backup = program.command('backup').description('take and verify restore points in the bucket of a cluster')
+  withCluster(backup.command('now'))
+    .description('take a restore point, and wait until it is complete')
+    .action(async (options) => (await import('../commands/backup.ts')).backUpNow(options))
   withCluster(backup.command('verify'))
     .description('download a restore point and verify all its checksums; exit code 1 if it is damaged')
     .option('--at <time>', AT)

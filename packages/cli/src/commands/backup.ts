@@ -1,7 +1,22 @@
 import { countOf, isoTime, MillraceError, sizeText } from '@millrace/base'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { print, printJson } from '../output.ts'
+import { note, print, printJson } from '../output.ts'
 import { pointTime, printList, progressLines } from './restore.ts'
+
+export function backUpNow(options: ClusterOptions): Promise<void> {
+  return withClient(options, async ({ admin }) => {
+    const report = await admin.backUpCluster({ onProgress: progressLines() })
+    if (options.json === true) return printJson(report)
+    const { takenAt, partitions, uploadedBytes, uncoveredTopics } = report
+    print(
+      `The restore point of ${isoTime(takenAt)} is complete: ${countOf(partitions, 'partition')}, ${sizeText(uploadedBytes)} uploaded.\n`,
+    )
+    if (uncoveredTopics > 0)
+      note(
+        `It does not cover ${countOf(uncoveredTopics, 'topic')}. Set backup.enable=true on a topic, or log.backup.enable=true for the cluster.`,
+      )
+  })
+}
 
 /** Reads all of a restore point, and fails if it is damaged. */
 export async function verifyBackup(options: ClusterOptions & { readonly at?: string }): Promise<void> {

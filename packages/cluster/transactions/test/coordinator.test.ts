@@ -126,6 +126,22 @@ describe('a transactional id', () => {
     expect(coordinator.init(old).error).toBe(PRODUCER_FENCED)
   })
 
+  test.each([true, false])('is fenced in all later epochs once it is retired (decided: %s)', (commit) => {
+    const coordinator = new Coordinator()
+    const old = coordinator.init()
+    coordinator.add(old)
+    if (commit) coordinator.end(old, true)
+    expect(coordinator.retire(old)).toBe(CONCURRENT_TRANSACTIONS)
+    expect(coordinator.writeMarkers()).toMatchObject([{ commit }])
+    expect(coordinator.retire(old)).toBe(NONE)
+    for (const producerEpoch of [0, 1, 2, 3]) {
+      expect(coordinator.add({ ...old, producerEpoch })).not.toBe(NONE)
+      expect(coordinator.init({ ...old, producerEpoch }).error).toBe(PRODUCER_FENCED)
+    }
+    const young = coordinator.init()
+    expect([coordinator.retire(old), coordinator.add(young)]).toEqual([NONE, NONE])
+  })
+
   test('raises the epoch once when a producer repeats its request for a new one', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()

@@ -120,6 +120,12 @@ export class Coordinator {
     }))
   }
 
+  retire({ producerId }: ProducerIdentity): ErrorCode {
+    const { transactionalId } = this
+    return this.ask<{ error: ErrorCode }>((reply) => ({ kind: 'retireProducer', transactionalId, producerId, reply }))
+      .error
+  }
+
   /** The brokers have written all markers that were asked for. */
   writeMarkers(): TransactionMarkers[] {
     const written = this.markers.splice(0)

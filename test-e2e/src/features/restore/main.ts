@@ -5,7 +5,7 @@ import { loseAndRestore } from './story.ts'
 
 const USAGE = `npm run e2e -- restore [options]
 
-  --records N   records of 1 kB before the last snapshot (default 20000)
+  --records N   records of 1 kB before the restore point (default 20000)
   --json        print the result as JSON`
 
 const run = program(USAGE, { records: '20000', json: false })

@@ -42,7 +42,7 @@ export async function loseAndRestore(records: number, say: Say): Promise<readonl
     const seconds = Math.round(performance.now() - startedAt) / 1000
     const result = { ...checkReport(report, ledger), seconds }
     assert.deepEqual(await stateOf(site), before)
-    say('ok: topic IDs, settings, ACLs, users, quotas and schemas are the same')
+    say('ok: topic IDs, settings, ACLs, users, quotas, schemas, group offsets and the compacted topic are the same')
     await checkRecords(site, ledger)
     say('ok: a user logs in, the records are equal, groups continue, and new records follow the restored ones')
     say(
@@ -98,12 +98,11 @@ async function live(site: Site, ledger: Ledger, records: number): Promise<unknow
     'current',
     PLACES.map((place, at) => ({ ...place, offset: ledger[at]?.length ?? 0 })),
   )
-  const committedAt = Date.now()
-  await waitFor('uploads and a snapshot', WAIT_MS, async () => {
-    const report = await admin.restoreCluster(site.bucket.url, { dryRun: true })
-    const isUploaded = partitionsOf(report, TOPIC).every(({ endOffset }, at) => endOffset > (starts[at] ?? 0) + BEHIND)
-    return isUploaded && (report.groupsAt ?? 0) > committedAt ? true : null
+  await waitFor('uploads', WAIT_MS, async () => {
+    const uploaded = await admin.partitionOffsets(PLACES, 'latest-tiered')
+    return uploaded.every((offset, at) => (offset ?? 0) > (starts[at] ?? 0) + BEHIND) ? true : null
   })
+  await admin.backUpCluster()
   const state = await stateOf(site)
   await write(client, ledger, 30)
   return state
@@ -128,6 +127,8 @@ async function stateOf(site: Site): Promise<unknown> {
     topics: topics.map(({ topicId, partitions }) => [topicId, partitions.map(({ replicas }) => replicas.length)]),
     settings: await Promise.all(topics.map(({ name }) => admin.topicConfigs(name))),
     security: [await admin.acls.list(), await admin.scram.list(), await admin.quotas.list()],
+    prices: await admin.offsets('prices', 0),
+    offsets: await admin.groups.offsetsOfAll(['behind', 'current']),
     schemas: await site.registry('/schemas'),
   }
 }
@@ -135,10 +136,14 @@ async function stateOf(site: Site): Promise<unknown> {
 /** Also cuts the ledger where the report says that the partitions end. */
 function checkReport(report: RestoreReport, ledger: Ledger): Omit<RestoreResult, 'seconds'> {
   assert.deepEqual(report.damage, [])
-  assert.partialDeepStrictEqual(partitionsOf(report, 'prices'), [{ endOffset: 0, missing: UNTIERED_RECORDS }])
+  assert.partialDeepStrictEqual(partitionsOf(report, 'prices'), [{ missing: 0 }])
   const result = { acknowledged: ledger.flat().length, restored: 0, missing: 0, uncounted: 0 }
   for (const { partition, endOffset, missing, countedAt } of partitionsOf(report, TOPIC)) {
     const lost = ledger[partition]?.splice(endOffset) ?? []
+    assert(
+      lost.every(({ ackedAt }) => ackedAt >= (report.pointAt ?? Infinity)),
+      'all that was acknowledged before the point is restored',
+    )
     assert(missing <= lost.length, 'no more is printed than is missing')
     assert(
       lost.slice(missing).every(({ ackedAt }) => ackedAt >= (countedAt ?? Infinity)),
@@ -157,8 +162,13 @@ async function checkRecords(site: Site, ledger: Ledger): Promise<void> {
   const ends = ledger.map(({ length }) => length)
   assert.deepEqual(await client.admin.partitionOffsets(PLACES, 'latest'), ends)
   await assert.rejects(ann.admin.describeTopic('prices'), /authoriz/i)
+  const committed = await client.admin.groups.offsets('current')
   await write(client, ledger, 300)
-  const starts = { [crypto.randomUUID()]: ends.map(() => 0), behind: ends.map(() => BEHIND), current: ends }
+  const starts = {
+    [crypto.randomUUID()]: ends.map(() => 0),
+    behind: ends.map(() => BEHIND),
+    current: committed.map(({ offset }) => offset),
+  }
   for (const [group, next] of Object.entries(starts)) {
     await using consumer = ann.consumer({
       group,

@@ -22,7 +22,7 @@ import {
   type RestoreTarget,
 } from './restore-plan.ts'
 import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
-import { pinnedSettings } from './restore-settings.ts'
+import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { grouped } from './saved-state.ts'
 
 /** Uploads that are this much newer than the last point show that points had stopped. */
@@ -51,6 +51,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
   const laterOwners =
     (owners.findLast(({ token }) => token === target.token)?.counter ?? point.owner.counter + 1) - point.owner.counter
   const notes: string[] = []
+  if (choice.atMs < 0 && (snapshots.at(-1)?.owner.counter ?? 0) > point.owner.counter)
+    notes.push('Another cluster was restored from this bucket after the point was taken. Its changes are not included.')
   const topics = await planTopics(bucket, { point, target, laterOwners, notes })
   const { image, retention, takenMs } = point
   return {
@@ -87,18 +89,16 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
   )
 }
 
-/** Segments that were uploaded after the restored point are removed later. If they span a long time, the operator decides. */
+/** Segments that were uploaded after the restored point are removed later. If points had stopped, as after a rollback, the operator decides. */
 function checkNotStale({ takenMs, logs }: RestorePoint, snapshot: ClusterSnapshot): void {
-  if (snapshot.takenMs < takenMs + STALE_POINT_MS) return
-  if (
-    logs.every(
-      ({ topicId, partition, endOffset }) => (snapshot.image.tierHead(topicId, partition)?.endOffset ?? 0) <= endOffset,
-    )
-  )
-    return
+  const { image } = snapshot
+  const isRolledBack = snapshot.takenMs > takenMs && hasOlderBrokers(image)
+  const hasLaterUploads = ({ topicId, partition, endOffset }: SavedLog): boolean =>
+    (image.tierHead(topicId, partition)?.endOffset ?? 0) > endOffset
+  if (!isRolledBack && !(snapshot.takenMs > takenMs + STALE_POINT_MS && logs.some(hasLaterUploads))) return
   throw refusal(
-    `The newest restore point is that of ${isoTime(takenMs)}, but the snapshot of ${isoTime(snapshot.takenMs)} has later records of tiered topics.`,
-    `Add --at ${isoTime(takenMs)} to restore all topics without those records, or --from-snapshot to restore the records of tiered topics only.`,
+    `The newest restore point is that of ${isoTime(takenMs)}, but the cluster went on without points until ${isoTime(snapshot.takenMs)}.`,
+    `Add --at ${isoTime(takenMs)} to restore all topics as of the point, or --from-snapshot for the later metadata and the records of tiered topics only.`,
   )
 }
 

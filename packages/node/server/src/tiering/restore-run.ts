@@ -25,7 +25,7 @@ import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
 import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
-import { brokerOverrides, clusterProperties, tooFewBrokers } from './restore-settings.ts'
+import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { restoreTopic } from './restore-topic.ts'
@@ -118,6 +118,7 @@ export class RestoreRun {
     const token = image.tierOwner as Uuid
     const plan = await this.plan(token)
     refuse(tooFewBrokers(image, plan.topics))
+    if (plan.point !== null) checkUpgraded(image)
     const takeover = new Takeover({
       bucket: this.bucket,
       clock: world.clock,

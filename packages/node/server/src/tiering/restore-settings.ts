@@ -1,6 +1,7 @@
 import { countOf, INTERNAL_TOPICS, isInternalTopic, type MillraceError } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { type ClusterImage, isCordoned } from '@millrace/metadata'
+import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
 import {
   type ConfigKey,
   layered,
@@ -61,6 +62,17 @@ export function pinnedSettings(
 
 export function withoutMirroring(settings: Properties): Properties {
   return new Map([...settings].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
+}
+
+/** Whether some brokers run a release without restore points. */
+export function hasOlderBrokers(image: ClusterImage): boolean {
+  return [...image.brokers.values()].some(({ protocolVersion }) => protocolVersion < RESTORE_POINTS_SINCE)
+}
+
+/** Those brokers would let clients write to the logs that are being loaded. */
+export function checkUpgraded(image: ClusterImage): void {
+  if (hasOlderBrokers(image))
+    throw refusal('Some brokers run a release that cannot load restore points.', 'Upgrade all nodes first.')
 }
 
 export function tooFewBrokers(

@@ -98,7 +98,7 @@ export async function runTask(
     if (now.atUs - last.atUs > STALLED_SECONDS * 1e6) {
       const name = logName(point, logs.find((_, at) => !done.has(at)) as SavedLog)
       throw failure(
-        `${name} has made no progress for ${STALLED_SECONDS} s. Check that all brokers are running, run this release, reach the bucket and have free disk space.`,
+        `${name} has made no progress for ${STALLED_SECONDS} s. Check that all brokers are running, reach the bucket and have free disk space.`,
       )
     }
     await context.bucket.sleep(POLL_MS + logs.length / 100)

@@ -25,6 +25,7 @@ import {
 import {
   brokerOverrides,
   changedDefaults,
+  checkUpgraded,
   clusterProperties,
   pinnedSettings,
   tooFewBrokers,
@@ -46,6 +47,7 @@ export async function restoreTopic(
 ): Promise<TopicRestoreReport> {
   const { image, world, controller } = context.node.broker.context
   const { newName: name, dryRun: isDryRun } = request
+  checkUpgraded(image)
   const topicId = image.topicByName(name)?.id ?? randomUuid(world.random)
   const source = await findSource(context, request, await candidatePoints(context, request))
   const { point, topic, logs } = source
