@@ -21,6 +21,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   consumers: { one: 70, three: 30, five: 0, split: 0 },
   queues: { one: 20, three: 80, five: 0, split: 0 },
   tiered: { one: 10, three: 80, five: 4, split: 6 },
+  restores: { one: 10, three: 84, five: 0, split: 6 },
   clocks: { one: 20, three: 65, five: 5, split: 10 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }

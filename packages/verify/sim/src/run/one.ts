@@ -71,6 +71,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.queues === undefined ? [] : [describeQueues(plan.queues)]),
     ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
+    ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

@@ -10,6 +10,7 @@ import { drawDisk, drawNetwork } from './fault-rates.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import type { ForeignFile } from './foreign-files.ts'
 import type { QueuesRunPlan } from './queues-plan.ts'
+import type { RestoresPlan } from './restore-points-plan.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
 import { type SmallLimits, withSmallLimits } from './small-limits.ts'
 import { scenarioOfMixed, varied } from './variations.ts'
@@ -93,6 +94,8 @@ export interface Plan {
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. Absent in plans without them. */
   readonly tiered?: TieredPlan
+  /** The loss of the cluster, and its restore from the bucket. Absent in plans without them. */
+  readonly restores?: RestoresPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */

@@ -5,6 +5,7 @@ import { movingTopics } from '../user/moving-topics.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import { brokersOf } from './real-clients.ts'
 import type { RunReport } from './report.ts'
+import { RestoresRun } from './restores-run.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { Simulation } from './simulation.ts'
 import { tableValues } from './small-limits.ts'
@@ -28,7 +29,14 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  if (plan.tiered !== undefined) await loadInside()
+  const { restores } = plan
+  if ((plan.tiered ?? restores) !== undefined) await loadInside()
+  if (restores !== undefined)
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, parts) => new RestoresRun(plan, restores, parts),
+    )
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
   if (plan.hasOperators === true) {

@@ -306,6 +306,7 @@ const SCENARIOS = {
   consumers: none,
   queues: none,
   tiered: none,
+  restores: none,
   clocks: none,
   mixed: none,
 }

@@ -11,6 +11,7 @@ import { clientsEndUs, compactedTopicsOf } from './move-plan.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { releasingSignals } from '../workload/programs/client-process.ts'
+import { COMPACTED_STEPS } from '../workload/restores/ledger.ts'
 import { createWorkload } from '../workload/workload.ts'
 import { AcceptedLosses } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
@@ -159,7 +160,8 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    if ((this.plan.queues ?? this.plan.tiered ?? this.plan.hasOperators) !== undefined) this.course = this.newCourse()
+    const { queues, tiered, restores, hasOperators } = this.plan
+    if ((queues ?? tiered ?? restores ?? hasOperators) !== undefined) this.course = this.newCourse()
     this.cluster.startAll()
     this.nemesis.start()
     for (const file of this.plan.foreign ?? [])
@@ -318,7 +320,7 @@ export class Simulation implements NodeWatcher {
       peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
       damaged: (node) => this.faultBudget.isRotten(node),
       wipes: (node) => this.faultBudget.wipesOf(node),
-      compacted: [...compactedTopicsOf(this.plan), ...compactedQueueTopics(this.plan.queues)],
+      compacted: [...compactedTopicsOf(this.plan), ...compactedQueueTopics(this.plan.queues), COMPACTED_STEPS],
       fsync: !this.losses.inPageCache,
       requestedMinimums: (name) =>
         this.workload.history.flatMap(({ topic, minInSync, outcome }) =>

@@ -12,6 +12,7 @@ import type { Plan, TopicPlan } from './plan.ts'
 import { withQueues } from './queues-plan.ts'
 import { withConsumers, withMove, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
+import { withRestorePoints } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { withTiers } from './tiered-plan.ts'
 
@@ -45,6 +46,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   operators: withOperators,
   queues: withQueues,
   tiered: withTiers,
+  restores: withRestorePoints,
   clocks: withWrongClocks,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),

@@ -74,7 +74,7 @@ export function drawLocalRetention(draw: Draw): Record<string, string> {
     : { 'local.retention.bytes': String(draw.pick([1, 3_000])) }
 }
 
-function drawBucket(draw: Draw): BucketFaults {
+export function drawBucket(draw: Draw): BucketFaults {
   return {
     delayMeanUs: draw.pick([1_000, 10_000, 40_000]),
     refusedPer1000: draw.pick([0, 10, 80]),

@@ -1,0 +1,127 @@
+import { ErrorCode } from '@millrace/base'
+import { type Client, KafkaError, text } from '@millrace/client'
+import { TIMEOUTS } from '../consumers/member.ts'
+import type { ClientProcess } from '../programs/client-process.ts'
+import {
+  COMPACTED_STEPS,
+  type Content,
+  COPIER_GROUP,
+  PARTITIONS,
+  type Row,
+  STEP_TOPICS,
+  TOPICS,
+  WORKER_GROUP,
+} from './ledger.ts'
+
+export const BUCKET_URL = 's3://simulated'
+const RETRY_MS = 300
+const TIERED = { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }
+const CONFIGS: Readonly<Record<string, Record<string, string>>> = {
+  tiered: TIERED,
+  'tiered-credits': TIERED,
+  [COMPACTED_STEPS]: {
+    'cleanup.policy': 'compact',
+    'segment.ms': '300',
+    'min.cleanable.dirty.ratio': '0',
+    'delete.retention.ms': '500',
+  },
+}
+
+/** Administers and reads one cluster of a run with restores. Each call is retried until it succeeds. */
+export class SiteOperator {
+  /** The last failure, for the message of a call that never succeeds. */
+  failure = 'no call has failed'
+  readonly process: ClientProcess
+  private readonly client: Client
+  private readonly tell: (text: string) => void
+
+  constructor(process: ClientProcess, tell: (text: string) => void) {
+    this.process = process
+    this.client = process.client(TIMEOUTS)
+    this.tell = tell
+  }
+
+  async createTopics(): Promise<void> {
+    const create = (name: string): Promise<unknown> =>
+      this.client.admin
+        .createTopic({ name, partitions: PARTITIONS.length, configs: CONFIGS[name] ?? {} })
+        .catch(ignoring(ErrorCode.TOPIC_ALREADY_EXISTS))
+    await Promise.all(TOPICS.map((name) => this.retry(() => create(name))))
+  }
+
+  async deleteTopic(name: string): Promise<void> {
+    await this.retry(() => this.client.admin.deleteTopic(name).catch(ignoring(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)))
+  }
+
+  /** Returns the time of the new restore point. */
+  async backUp(): Promise<number> {
+    return (await this.retry(() => this.client.admin.backUpCluster())).takenAt
+  }
+
+  async restore(at: number | null): Promise<void> {
+    await this.retry(() =>
+      this.client.admin.restoreCluster(BUCKET_URL, at === null ? {} : { at }).catch((error: unknown) => {
+        // The response to the attempt that completed the restore may have been lost.
+        if (!String(error).includes('was already restored')) throw error
+      }),
+    )
+  }
+
+  /** Waits until both groups have finished their input. */
+  async awaitGroups(): Promise<void> {
+    await this.retry(async () => {
+      const ends = await this.ends(['plain'])
+      for (const [group, offsets] of Object.entries(await this.groupOffsets()))
+        if (offsets.join() !== ends.join()) throw new Error(`${group} are ${offsets.join()}, not ${ends.join()}`)
+    })
+  }
+
+  /** Waits until no transaction is open, and reads everything. */
+  read(): Promise<Content> {
+    return this.retry(async () => {
+      const partitions = TOPICS.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
+      const [open] = await this.client.admin.transactions.openIn(partitions)
+      if (open !== undefined) throw new Error(`a transaction is open: ${JSON.stringify(open)}`)
+      const rows: Row[] = []
+      const assign = TOPICS.map((topic) => ({ topic, from: 'earliest' as const }))
+      const consumer = this.client.consumer({ assign, until: 'end', committedOnly: true, key: text, value: text })
+      for await (const { topic, partition, offset, key, value } of consumer)
+        rows.push({ topic, partition, offset, key, value })
+      const steps = (await this.ends(STEP_TOPICS)).reduce((sum, end) => sum + end, 0)
+      return { rows, steps, ...(await this.groupOffsets()) }
+    })
+  }
+
+  private ends(topics: readonly string[]): Promise<number[]> {
+    const { admin } = this.client
+    return Promise.all(topics.flatMap((topic) => PARTITIONS.map(async (at) => (await admin.offsets(topic, at)).latest)))
+  }
+
+  private async groupOffsets(): Promise<Pick<Content, 'copierOffsets' | 'workerOffsets'>> {
+    const { groups, shareGroups } = this.client.admin
+    const byPartition = async (rows: Promise<readonly Pick<Row, 'partition' | 'offset'>[]>): Promise<number[]> => {
+      const found = await rows.catch(ignoring(ErrorCode.GROUP_ID_NOT_FOUND))
+      return PARTITIONS.map((at) => Math.max(0, found?.find(({ partition }) => partition === at)?.offset ?? 0))
+    }
+    return {
+      copierOffsets: await byPartition(groups.offsets(COPIER_GROUP)),
+      workerOffsets: await byPartition(shareGroups.offsets(WORKER_GROUP)),
+    }
+  }
+
+  private async retry<T>(call: () => Promise<T>): Promise<T> {
+    for (;;)
+      try {
+        return await call()
+      } catch (error) {
+        this.tell((this.failure = String(error)))
+        await this.process.sleep(RETRY_MS)
+      }
+  }
+}
+
+function ignoring(code: number): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof KafkaError) || error.code !== code) throw error
+  }
+}
