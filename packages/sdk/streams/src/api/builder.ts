@@ -29,7 +29,7 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
 }
 
 /** A step as the API describes it. Omitted fields default to empty. */
-export interface StepDescription {
+export interface StepDescription extends Pick<StepNode, 'lateMs' | 'delayMs'> {
   readonly type: string
   /** Only for stateful steps, which need a stable name. */
   readonly name?: string
@@ -38,7 +38,6 @@ export interface StepDescription {
   readonly reads?: readonly string[]
   readonly settings?: Settings
   readonly kinds?: readonly string[]
-  readonly delayMs?: number
   readonly create: (context: StepContext) => Receive
 }
 
@@ -53,6 +52,7 @@ export class Builder {
   readonly nodes: Node[] = []
   private readonly names = new Set<string>()
   private readonly stores = new Set<string>()
+  private readonly delays = new Map<string, number | undefined>()
   private readonly numbers = new Map<string, number>()
 
   constructor(name: string, create: Pick<Builder, 'stream' | 'table'>) {
@@ -87,7 +87,7 @@ export class Builder {
   }
 
   step(step: StepDescription): Input {
-    const { type, name, inputs, create, stores = [], reads = [], settings = {}, kinds, delayMs = 0 } = step
+    const { type, name, inputs, create, stores = [], reads = [], settings = {}, kinds, lateMs, delayMs } = step
     if (name !== undefined) checkName(type, name)
     const node: StepNode = {
       kind: 'step',
@@ -98,10 +98,19 @@ export class Builder {
       reads,
       settings,
       ...(kinds === undefined ? {} : { kinds: kinds.join(', ') }),
+      lateMs,
       delayMs,
       create,
     }
+    const upstream = inputs.flatMap((input) => this.delayMs(input) ?? [])
+    if (delayMs !== undefined || upstream.length > 0)
+      this.delays.set(node.name, Math.max(0, ...upstream) + (delayMs ?? 0))
     return this.add(node)
+  }
+
+  /** How long the steps up to here delay their results. Undefined if none of them emits results from a timer. */
+  delayMs({ node }: Input): number | undefined {
+    return this.delays.get(node)
   }
 
   /** A name for a stateless node. It contains a space, which user-defined names cannot. */
@@ -113,7 +122,7 @@ export class Builder {
 
   /**
    * Whether rows may arrive after newer ones of other topics: those of an internal topic arrive with a commit, and those of asynchronous steps after their
-   * calls. Records of the application's input topics are read in timestamp order.
+   * calls. Records of the application's input topics are read in event time order.
    */
   comesLater({ node: name }: Input): boolean {
     const node = this.nodes.find((one) => one.name === name)
@@ -157,7 +166,9 @@ export class Builder {
       key: origin.key,
       value,
       at: 'timestamp',
+      delayMs: this.delayMs(input),
     })
+    this.delays.set(source.node, this.delayMs(input))
     return { ...origin, input: source, isRekeyed: false }
   }
 }

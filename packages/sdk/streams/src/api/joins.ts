@@ -94,9 +94,11 @@ export function joinStreams<K, V, W>(
       after: durationLiteral(span.afterMs),
       late: durationLiteral(lateMs),
     },
+    lateMs,
     // An unmatched record is emitted when no match can arrive any more.
-    delayMs: kind === 'inner' ? 0 : lateMs + (kind === 'left' ? span.afterMs : Math.max(span.beforeMs, span.afterMs)),
-    create: streamJoin({ stores, timers, ...span, lateMs, kind, merge }),
+    delayMs:
+      kind === 'inner' ? undefined : lateMs + (kind === 'left' ? span.afterMs : Math.max(span.beforeMs, span.afterMs)),
+    create: streamJoin({ stores, timers, ...span, kind, merge }),
   })
   return { ...left, input, value: json() }
 }
@@ -139,15 +141,18 @@ export function joinAsOf<K, V, W>(
     role: 'internal',
   }
   const timers = { ...timerStore(`${name}-ends`, right.key), isAdded: true }
-  const held = builder.comesLater(right.input) ? heldStore(`${timers.name}-held`, left.key, left.value) : null
-  const create = asOf({ store: name, timers: timers.name, held: held?.name ?? null }, { keepMs, kind, merge })
+  // The store exists even if no record waits, because records of the previous version may still do so.
+  const held = heldStore(`${timers.name}-held`, left.key, left.value)
+  // A timer emits a version only when the watermark has passed its time.
+  const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
+  const stores = { versions: name, timers: timers.name, held: held.name }
   const input = builder.step({
     type: 'asOf',
     name,
     inputs: [left.input, right.input],
-    stores: [store, timers, ...(held === null ? [] : [held])],
+    stores: [store, timers, held],
     settings: { kind, keep: durationLiteral(keepMs) },
-    create,
+    create: asOf({ stores, keepMs, waitMs, kind, merge }),
   })
   return { ...left, input, value: json() }
 }

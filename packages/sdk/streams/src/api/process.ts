@@ -1,7 +1,7 @@
 import { type Format, json } from '@millrace/client'
 import { any, checkOptions, optionsOf } from '../arguments.ts'
 import type { Duration } from '../duration.ts'
-import type { Expiry } from '../steps/expiry.ts'
+import { type Expiry, expiryStores } from '../steps/expiry.ts'
 import { heldStore } from '../steps/held-rows.ts'
 import { type ProcessContext, processRecords, type ProcessStep, type TimerTimes } from '../steps/process.ts'
 import { plainKeys } from '../task/keys.ts'
@@ -64,12 +64,14 @@ export function processStep<K, V>(
   }
   const stores: StoreSpec[] = [
     ...states.map(({ store, format }): StoreSpec => ({ name: store, keys, value: forState(format), role: 'table' })),
-    ...states.flatMap(({ expiry }) => (expiry === null ? [] : [timerStore(expiry.timers, source.key)])),
+    ...states.flatMap(({ expiry }) => expiryStores(expiry, source.key)),
     timerTimes,
     timerStore(step.timers, source.key),
     heldStore(step.held, source.key, source.value),
   ]
-  const input = builder.step({ type: 'process', name, inputs: [source.input], stores, create: processRecords(step) })
+  const delayMs = options.onTimer === undefined ? undefined : 0
+  const create = processRecords(step)
+  const input = builder.step({ type: 'process', name, inputs: [source.input], stores, delayMs, create })
   const outputs = Object.entries(options.outputs ?? {}).map(([output, value]) => [
     output,
     { ...source, value, input: { ...input, output } },

@@ -3,12 +3,11 @@ import { type Format, json } from '@millrace/client'
 import { any, optionsOf } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
 import { aggregate } from '../steps/aggregate.ts'
-import type { Expiry } from '../steps/expiry.ts'
+import { type Expiry, expiryStores } from '../steps/expiry.ts'
 import { orNothing, readStore, storeTable, type TableReader } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
-import { timerStore } from '../task/timers.ts'
 import type { Combined, States } from './aggregates.ts'
 import type { Builder, Origin, TableOrigin } from './builder.ts'
 
@@ -29,10 +28,6 @@ interface Stored {
 
 export function expiryOf(store: string, ttl: Duration | undefined): Expiry | null {
   return ttl === undefined ? null : { timers: `${store}-expiry`, ttlMs: positiveMs(ttl, 'ttl') }
-}
-
-function expiryStores(expiry: Expiry | null, key: Format<unknown>): StoreSpec[] {
-  return expiry === null ? [] : [timerStore(expiry.timers, key)]
 }
 
 /** A table with the latest value of each key. */

@@ -124,8 +124,9 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
       stores: [kind.store(source, step), timerStore(step.timers, source.key)],
       settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
       kinds: combined.kinds,
+      lateMs,
       // Final results are emitted when the grace period is over.
-      delayMs: emit === 'onClose' ? lateMs + kind.gapMs : 0,
+      delayMs: emit === 'onClose' ? lateMs + kind.gapMs : undefined,
       create: kind.create(step),
     })
     const key = source.key as Format<NonNullable<K>>

@@ -35,6 +35,8 @@ export interface SourceNode {
   readonly key: Format<unknown>
   readonly value: Format<unknown>
   readonly at: TimeOf
+  /** For a repartition topic: how long the steps upstream of it delay their results. */
+  readonly delayMs?: number | undefined
 }
 
 export interface SinkNode {
@@ -71,8 +73,10 @@ export interface StepNode {
   readonly settings: Settings
   /** The kinds of its aggregates, such as `count, sum`. */
   readonly kinds?: string
-  /** How long after the watermark has passed them results can be emitted, because of the grace period. The downstream watermark lags by that much. */
-  readonly delayMs: number
+  /** The grace period, by which the step's watermark lags behind its inputs. */
+  readonly lateMs?: number | undefined
+  /** If timers emit results: how long after the inputs have passed their event time. The downstream watermark lags by that much. */
+  readonly delayMs?: number | undefined
   /** Called once for each task. */
   readonly create: (context: StepContext) => Receive
 }

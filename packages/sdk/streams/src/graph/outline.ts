@@ -11,8 +11,7 @@ const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
 export function outlineOf({ application, parts, globalTables, internalTopics }: Description): Topology {
   const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
   const nodeOf = ({ topic, stores, ...node }: NodeDescription): Node => {
-    if (topic === undefined)
-      return { ...node, kind: 'step', stores: stores.map(storeOf), delayMs: 0, create: () => () => {} }
+    if (topic === undefined) return { ...node, kind: 'step', stores: stores.map(storeOf), create: () => () => {} }
     const { kind, partitions } = internal.get(topic) ?? {}
     const role = kind === 'repartition' ? kind : undefined
     const common = { name: node.name, topic, ...FORMATS }

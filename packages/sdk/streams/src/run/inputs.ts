@@ -6,10 +6,7 @@ import { Input, type InputPlace } from './input.ts'
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
-/**
- * The partitions that a task reads. The record with the lowest timestamp is the next one, also when one topic has a long backlog: records wait until
- * those that the cluster has in the other topics have been fetched.
- */
+/** The partitions that a task reads. It interleaves them by event time, so records wait until those that the cluster has in the other topics have been fetched. */
 export class Inputs {
   private readonly client: Client
   private readonly all: readonly Input[]
@@ -53,21 +50,20 @@ export class Inputs {
     return Math.floor(this.startedAt + performance.now())
   }
 
-  /** Null when a record must arrive first. */
-  next(): ConsumedRecord | null {
+  /** The next record of each partition that has one. Empty when a record must arrive first. */
+  heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
-    let first: Input | null = null
-    const empty: Input[] = []
-    for (const input of this.all) {
-      const { head } = input
-      if (head === undefined) empty.push(input)
-      else if (first === null || head.timestamp < (first.head as ConsumedRecord).timestamp) first = input
-    }
-    if (first === null || (empty.length > 0 && !this.areAtEnd(empty))) return null
-    const record = first.head as ConsumedRecord
-    first.pass()
-    this.heldSince.delete(first)
-    return record
+    const heads: ConsumedRecord[] = []
+    for (const { head } of this.all) if (head !== undefined) heads.push(head)
+    if (heads.length === 0 || heads.length === this.all.length) return heads
+    return this.areAtEnd(this.all.filter(({ head }) => head === undefined)) ? heads : []
+  }
+
+  /** Consumes one of the `heads`. */
+  pass(record: ConsumedRecord): void {
+    const input = this.all.find(({ topic }) => topic === record.topic) as Input
+    input.pass()
+    this.heldSince.delete(input)
   }
 
   /** Topics with buffered records, or that may have records from before the start. */

@@ -218,9 +218,11 @@ export class TaskLoop implements Disposable {
     this.turnEndsAt = performance.now() + TURN_MS
     for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
       if (this.task.hasDue || this.task.isFull) return true
-      const record = this.inputs.next()
-      if (record === null) return this.task.hasDue
-      if (this.prepare !== null) await this.prepare(record)
+      const heads = this.inputs.heads()
+      if (this.prepare !== null) for (const head of heads) await this.prepare(head)
+      const record = this.task.first(heads)
+      if (record === undefined) return this.task.hasDue
+      this.inputs.pass(record)
       processTraced(this.task, record, this.parts)
       this.counts.records++
       this.hasProcessed = true

@@ -44,6 +44,7 @@ class AsyncOperator {
   private readonly ready: Batch[] = []
   /** The batch that takes the next row. */
   private filling: Batch | null = null
+  private cancelWait: (() => void) | null = null
   private running = 0
 
   constructor(context: StepContext, calls: AsyncCalls) {
@@ -65,7 +66,7 @@ class AsyncOperator {
     const batch: Batch = { rows: [], done: [], finish: null }
     this.filling = batch
     this.batches.push(batch)
-    if (this.calls.maxBatch > 1) this.pending.after(this.calls.maxWaitMs, () => this.close(batch))
+    if (this.calls.maxBatch > 1) this.cancelWait = this.pending.after(this.calls.maxWaitMs, () => this.close(batch))
     return batch
   }
 
@@ -73,6 +74,8 @@ class AsyncOperator {
   private close(batch: Batch | null): void {
     if (batch === null || batch !== this.filling) return
     this.filling = null
+    this.cancelWait?.()
+    this.cancelWait = null
     this.ready.push(batch)
     this.startNext()
   }
@@ -122,16 +125,16 @@ class AsyncOperator {
 
   private async withTimeout(rows: readonly Row[]): Promise<readonly unknown[]> {
     const { call, timeoutMs } = this.calls
-    let unwatch: (() => void) | undefined
+    let cancel: (() => void) | undefined
     try {
       return await new Promise((resolve, reject) => {
         const fail = (ms: number, hint = ''): void => reject(new Error(`no result after ${ms} ms${hint}`))
-        if (timeoutMs < Infinity) this.pending.after(timeoutMs, () => fail(timeoutMs))
-        else unwatch = this.pending.watch((ms) => fail(ms, ': set a `timeout` on the step, which can also be longer'))
+        if (timeoutMs < Infinity) cancel = this.pending.after(timeoutMs, () => fail(timeoutMs))
+        else cancel = this.pending.watch((ms) => fail(ms, ': set a `timeout` on the step, which can also be longer'))
         call(rows).then(resolve, reject)
       })
     } finally {
-      unwatch?.()
+      cancel?.()
     }
   }
 }

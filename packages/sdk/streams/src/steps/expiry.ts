@@ -1,11 +1,24 @@
+import { type Format, json } from '@millrace/client'
 import { NO_HEADERS, Row } from '../row.ts'
+import { plainKeys } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
-import type { Store } from '../task/store.ts'
+import type { Store, StoreSpec } from '../task/store.ts'
+import { timerStore } from '../task/timers.ts'
 
 /** A time to live for the entries of a store, in event time. */
 export interface Expiry {
   readonly timers: string
   readonly ttlMs: number
+}
+
+/** The timers, and the time of each key's timer: a key from before the TTL was added has none, and one from before it was shortened has a late one. */
+export function expiryStores(expiry: Expiry | null, key: Format<unknown>): StoreSpec[] {
+  if (expiry === null) return []
+  const name = `${expiry.timers}-times`
+  return [
+    timerStore(expiry.timers, key),
+    { name, keys: plainKeys(key), value: json(), role: 'internal', isAdded: true },
+  ]
 }
 
 /** Called with the key and the value of an entry that has expired. */
@@ -46,22 +59,32 @@ export function expiringStore<K, V>(
     entries.delete(key, time)
     context.changes.during({ store, key, value, timestamp }, () => onExpired?.(key, value, time))
   }
+  const timerTimes = context.store<unknown, number>(`${expiry.timers}-times`)
+  const setTimer = (key: unknown, timestamp: number): void => {
+    timers.set(timestamp + ttlMs + 1, key)
+    timerTimes.set(key, timestamp + ttlMs + 1, timestamp)
+  }
   const timers = context.timers(expiry.timers, (time, key) => {
+    // Another timer has replaced this one.
+    if ((timerTimes.get(key) ?? time) > time) return
     const { value, timestamp } = entries.entry(key as K)
-    if (value === undefined) return
-    if (timestamp + ttlMs >= time) return timers.set(timestamp + ttlMs + 1, key)
-    end(key as K, value, time)
+    if (value !== undefined && timestamp + ttlMs >= time) return setTimer(key, timestamp)
+    timerTimes.delete(key, time)
+    if (value !== undefined) end(key as K, value, time)
   })
   return {
     ...common,
     expire(key, time) {
       const { value, timestamp } = entries.entry(key)
-      if (value === undefined || timestamp + ttlMs + GRACE_MS >= time) return
+      if (value === undefined || timestamp + ttlMs + GRACE_MS >= time || !context.isPlausible(time)) return
       const row = new Row(key, null, { timestamp: timestamp + ttlMs + 1, headers: NO_HEADERS })
       context.resume(row, null, () => end(key, value, row.timestamp))
     },
-    set(key, value, timestamp) {
-      if (entries.get(key) === undefined) timers.set(timestamp + ttlMs + 1, key)
+    set(key, value, time) {
+      const timestamp = context.isPlausible(time) ? time : context.wallClock()
+      const timer = entries.get(key) === undefined ? undefined : timerTimes.get(key)
+      if (timer === undefined || timer > Math.max(timestamp, entries.entry(key).timestamp) + ttlMs + 1)
+        setTimer(key, timestamp)
       entries.set(key, value, timestamp)
     },
   }

@@ -32,11 +32,11 @@ export function shownWindow({ result }: Combined<unknown>): (state: States) => u
 }
 
 /**
- * Tumbling and hopping windows [start, end). A window accepts records until the watermark reaches its end plus `lateMs`, or its final result is emitted. A
+ * Tumbling and hopping windows [start, end). A window accepts records until the step's watermark reaches its end, or its final result is emitted. A
  * record whose windows are all closed goes to the output `late`.
  */
 export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: StepContext) => Receive {
-  const { combined, lateMs } = step
+  const { combined } = step
   return (context) => {
     const states = context.store<WindowKey, States>(step.store)
     const emit = context.output()
@@ -64,7 +64,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
     })
     return (row) => {
       if (isIncomplete(row, context)) return
-      const closed = context.eventTime() - lateMs
+      const closed = context.watermark()
       let isLate = true
       let failure: { readonly error: unknown } | null = null
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {

@@ -1,6 +1,5 @@
 import type { ConsumedRecord, Format, RecordHeader } from '@millrace/client'
 import { Row } from '../row.ts'
-import { MAX_AHEAD_MS } from '../task/event-time.ts'
 import { encodeAsRead, JSON_FORMAT } from '../task/as-read.ts'
 import type { PartKey } from '../task/keys.ts'
 import { Lists, listStore } from '../task/lists.ts'
@@ -33,26 +32,16 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
   return { ...listStore(name, key, held), isAdded: true, hasTimers: true, writeOrder: 'last' }
 }
 
-/** Whether rows with earlier timestamps may still arrive. */
-export function isEarly(row: Row, context: StepContext): boolean {
-  return context.comingTime(row) < row.timestamp && isPlausible(row, context)
-}
-
-/** A row that is too far ahead of the clock to advance the watermark does not wait for it either. */
-export function isPlausible({ timestamp }: Row, context: StepContext): boolean {
-  return timestamp <= context.wallClock() + MAX_AHEAD_MS
-}
-
 /**
- * Buffers out-of-order rows: downstream of an internal topic, a task first reads the records of a commit, and then the watermark. The rows are stored
+ * Buffers rows until the watermark reaches them, because a record is processed before the watermark that follows from it. The rows are stored
  * in a list for each key and timestamp. The step sets a timer for that timestamp.
  */
 export class HeldRows {
   private readonly context: StepContext
   private readonly lists: Lists<unknown, Held>
   private readonly receive: (row: Row) => void
-  /** By key: how many lists there are, and a time that is not after the first of them. */
-  private readonly keys = new Map<string, { readonly first: number; readonly lists: number }>()
+  /** By key: how many lists there are, and the bounds of their times. */
+  private readonly keys = new Map<string, { readonly first: number; readonly last: number; readonly lists: number }>()
   /** The keys that were stored when the task started. */
   readonly stored: readonly PartKey[]
 
@@ -74,9 +63,10 @@ export class HeldRows {
     return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
   }
 
-  /** Returns when to call `release` for the key. */
-  add({ key, value, bytes, timestamp, headers }: Row): number {
-    const time = Math.ceil(timestamp)
+  /** Returns when to call `release` for the key. A row with an implausible time waits only for the rows before it. */
+  add({ key, value, bytes, timestamp, headers }: Row, waitMs = 0): number {
+    const before = this.context.isPlausible(timestamp) ? undefined : this.keys.get(this.context.keyId(key))
+    const time = before?.last ?? Math.ceil(timestamp) + waitMs
     const held = { value, bytes, headers, input: this.context.input() }
     if (this.lists.add(key, time, { time: timestamp, value: held, mark: 0 })) this.count(key, time, 1)
     return time
@@ -98,8 +88,8 @@ export class HeldRows {
 
   private count(key: unknown, time: number, change: number): void {
     const id = this.context.keyId(key)
-    const { first, lists } = this.keys.get(id) ?? { first: Infinity, lists: 0 }
+    const { first, last, lists } = this.keys.get(id) ?? { first: time, last: time, lists: 0 }
     if (lists + change === 0) this.keys.delete(id)
-    else this.keys.set(id, { first: Math.min(first, time), lists: lists + change })
+    else this.keys.set(id, { first: Math.min(first, time), last: Math.max(last, time), lists: lists + change })
   }
 }

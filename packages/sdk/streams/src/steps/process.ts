@@ -13,7 +13,7 @@ import {
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
-import { HeldRows, isPlausible } from './held-rows.ts'
+import { HeldRows } from './held-rows.ts'
 
 /** The clocks for user-defined timers. */
 export type ProgramClock = 'event' | 'wall'
@@ -139,14 +139,12 @@ class ProcessOperator implements ProcessContext {
   }
 
   get watermark(): number {
-    return Math.max(this.fired, this.context.eventTime())
+    return Math.max(this.fired, this.context.watermark())
   }
 
   receive(row: Row): void {
     if (row.key === null) return this.context.count('withoutKey')
-    const isBehind = this.held.isBehind(row)
-    if (!isBehind) this.fireBefore(row)
-    if (isBehind || this.hasTimerBefore(row)) this.queues.event.set(this.held.add(row), row.key)
+    if (this.held.isBehind(row) || this.hasTimerBefore(row)) this.queues.event.set(this.held.add(row), row.key)
     else this.handle(row)
   }
 
@@ -171,27 +169,10 @@ class ProcessOperator implements ProcessContext {
       }
   }
 
-  /**
-   * Timers of the key that are due before the record fire first. In a backlog, the watermark reaches the timer and the record at once; without one, the timer
-   * would have fired first.
-   */
-  private fireBefore(row: Row): void {
-    const { key, timestamp } = row
-    const times = this.times.get(key)
-    if (times === undefined) return
-    const reached = Math.min(timestamp, this.context.comingTime(row))
-    const due = Object.values(times).filter(({ at, clock }) => clock === 'event' && at <= reached)
-    for (const at of new Set(due.map((timer) => timer.at).toSorted((a, b) => a - b)))
-      this.context.resume(row, null, () => this.fire('event', at, key))
-  }
-
-  /**
-   * Downstream of an internal topic, a task reads the records of a commit before their watermark. A record could then reschedule a timer that was due before it,
-   * so it is buffered.
-   */
+  /** A record waits for the timers of its key that are due before it. Otherwise it could reschedule them in a backlog, but not when it is read at once. */
   private hasTimerBefore(row: Row): boolean {
     const times = this.times.get(row.key)
-    if (times === undefined || !isPlausible(row, this.context)) return false
+    if (times === undefined || !this.context.isPlausible(row.timestamp)) return false
     return Object.values(times).some(({ at, clock }) => clock === 'event' && at <= row.timestamp)
   }
 

@@ -1,7 +1,7 @@
 import type { States } from '../api/aggregates.ts'
 import type { Receive } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
-import type { StepContext, Timers } from '../task/step-context.ts'
+import type { OnTimer, StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import { passLate, type WindowStep } from './fixed-windows.ts'
@@ -18,7 +18,7 @@ export interface Session {
 
 /**
  * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
- * `replaces`. A session closes when the watermark has passed its end by more than `gapMs` and `lateMs`.
+ * `replaces`. A session closes when the step's watermark has passed its end by more than `gapMs`.
  */
 export function sessionWindows(step: WindowStep, gapMs: number): (context: StepContext) => Receive {
   return (context) => {
@@ -27,8 +27,11 @@ export function sessionWindows(step: WindowStep, gapMs: number): (context: StepC
   }
 }
 
-/** A record beyond `late` still belongs to an open session that it touches, and can merge it with one that has ended. Sessions are kept this many times `late`. */
-const KEPT_LATE = 4
+/** A record beyond `late` still belongs to an open session that it touches, and can merge it with one that has ended. Sessions are kept for this many more grace periods. */
+const KEPT_LATE = 3
+
+/** Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results. */
+const NOT_EMITTED = 1
 
 class SessionOperator {
   private readonly context: StepContext
@@ -47,10 +50,11 @@ class SessionOperator {
     this.context = context
     this.step = step
     this.gapMs = gapMs
-    this.keptMs = step.emit === 'onClose' ? step.lateMs + gapMs : KEPT_LATE * step.lateMs + 2 * gapMs
+    this.keptMs = step.emit === 'onClose' ? gapMs : KEPT_LATE * step.lateMs + 2 * gapMs
     this.sessions = context.store(step.store)
     this.timers = context.timers(step.timers, (time, key) => this.close(time, key))
-    this.past = context.timers(step.timers, (time, key) => this.forget(time, key), 'records')
+    const onPast: OnTimer = (time, key, mark) => (mark === NOT_EMITTED ? this.close(time, key) : this.forget(time, key))
+    this.past = context.timers(step.timers, onPast, 'records')
     this.emit = context.output()
     this.late = context.output('late')
   }
@@ -66,7 +70,7 @@ class SessionOperator {
     )
     const start = Math.min(timestamp, ...merged.map((session) => session.start))
     const end = Math.max(timestamp, ...merged.map((session) => session.end))
-    if (end + this.gapMs + this.step.lateMs < this.context.eventTime()) return passLate(this.context, this.late, row)
+    if (end + this.gapMs < this.context.watermark()) return passLate(this.context, this.late, row)
     const session = { start, end, states: this.states(merged, row.value) }
     const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
     // A session that grows keeps its timer, which sets the next one.
@@ -91,10 +95,10 @@ class SessionOperator {
   }
 
   private close(time: number, key: unknown): void {
-    const isPast = this.context.settledTime() >= time
+    const isPast = this.context.safeWatermark() >= time
     if (this.step.emit === 'onClose') this.emitFinals(time, key)
     if (isPast) this.forget(time, key)
-    else this.past.set(time, key)
+    else this.past.set(time, key, this.step.emit === 'onClose' ? 0 : NOT_EMITTED)
   }
 
   private emitFinals(time: number, key: unknown): void {
@@ -111,10 +115,8 @@ class SessionOperator {
         this.sessions.set(key, others, latestEnd(all))
       }
     }
-    this.setTimer(
-      all.filter((session) => !session.isClosed && !over.includes(session)),
-      key,
-    )
+    const open = all.filter((session) => !session.isClosed && !over.includes(session))
+    this.setTimer(this.timers, open, key)
     for (const session of over)
       try {
         this.emitFinal(key, session)
@@ -136,11 +138,8 @@ class SessionOperator {
     })
     if (kept.length === 0) this.sessions.delete(key, latestEnd(all))
     else if (kept.length < all.length) this.sessions.set(key, kept, latestEnd(all))
-    if (!isFinal)
-      this.setTimer(
-        kept.filter((session) => !this.isOver(session, time)),
-        key,
-      )
+    const waiting = kept.filter((session) => (isFinal ? session.isClosed : !this.isOver(session, time)))
+    this.setTimer(isFinal ? this.past : this.timers, waiting, key)
   }
 
   private isOver({ end }: Session, time: number): boolean {
@@ -148,8 +147,8 @@ class SessionOperator {
   }
 
   /** For the first of these sessions that ends. */
-  private setTimer(sessions: readonly Session[], key: unknown): void {
-    if (sessions.length > 0) this.timers.set(Math.min(...sessions.map(({ end }) => end)) + this.keptMs + 1, key)
+  private setTimer(timers: Timers, sessions: readonly Session[], key: unknown): void {
+    if (sessions.length > 0) timers.set(Math.min(...sessions.map(({ end }) => end)) + this.keptMs + 1, key)
   }
 
   private emitFinal(key: unknown, { start, end, states }: Session): void {

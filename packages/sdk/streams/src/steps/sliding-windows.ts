@@ -63,10 +63,16 @@ class SlidingOperator {
   receive(row: Row): void {
     const { key, timestamp: time, value } = row
     if (isIncomplete(row, this.context)) return
-    const closed = this.context.eventTime() - this.step.lateMs
+    const closed = this.context.watermark()
+    if (time + this.sizeMs < closed) return passLate(this.context, this.late, row)
+    // The record counts only in its open windows. The closed ones have lost their other records.
+    if (time < closed && this.step.emit === 'onClose') {
+      this.close(closed - 1, key)
+      this.setTimer(closed, key)
+    }
     const { value: before = EMPTY, timestamp } = this.slides.entry(key)
-    const isClosed = before.closed !== null && time + this.sizeMs <= before.closed
-    if (time + this.sizeMs < closed || isClosed) return passLate(this.context, this.late, row)
+    const firstOpenEnd = Math.max(closed, (before.closed ?? -Infinity) + 1)
+    if (time + this.sizeMs < firstOpenEnd) return passLate(this.context, this.late, row)
     const { instants, isNew } = this.added(before.instants, time, value)
     if (isNew) {
       this.setTimer(time + 1, key)
@@ -74,7 +80,7 @@ class SlidingOperator {
     }
     this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (this.step.emit === 'onClose') return
-    const starts = this.changedStarts(instants, time, isNew).filter((start) => start + this.sizeMs >= closed)
+    const starts = this.changedStarts(instants, time, isNew).filter((start) => start + this.sizeMs >= firstOpenEnd)
     for (const [start, states] of windowStates(instants, { starts, sizeMs: this.sizeMs, combined: this.step.combined }))
       this.emitResult(key, start, states, row)
   }
@@ -104,7 +110,7 @@ class SlidingOperator {
     return [...starts].sort((a, b) => a - b)
   }
 
-  /** Closes the windows of a key that end at `end` or before it: their timers come later if `late` was longer in an earlier application version. */
+  /** Closes the windows of a key that end at `end` or before it. */
   private close(end: number, key: unknown): void {
     const { instants, closed } = this.slides.get(key) ?? EMPTY
     if (closed !== null && end <= closed) return

@@ -32,16 +32,18 @@ export function flatMap<K, V, R>(change: (value: V, record: StreamRecord<K, V>) 
   return (context) => {
     const emit = context.output()
     return (row) => {
-      for (const value of change(row.value as V, row as Row<K, V>)) emit(new Row(row.key, value, row))
+      const values = change(row.value as V, row as Row<K, V>)
+      refusePromise(values, 'the result')
+      for (const value of values) emit(new Row(row.key, value, row))
     }
   }
 }
 
-export function peek<K, V>(look: (value: V, record: StreamRecord<K, V>) => void): Create {
+export function peek<K, V>(look: (value: V, record: StreamRecord<K, V>) => unknown): Create {
   return (context) => {
     const emit = context.output()
     return (row) => {
-      look(row.value as V, row as Row<K, V>)
+      refusePromise(look(row.value as V, row as Row<K, V>), 'the result')
       emit(row)
     }
   }

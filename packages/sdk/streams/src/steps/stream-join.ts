@@ -15,7 +15,6 @@ export interface StreamJoin {
   /** How long the record of the right side may be before that of the left one, and after it. */
   readonly beforeMs: number
   readonly afterMs: number
-  readonly lateMs: number
   readonly kind: JoinKind
   readonly merge: (left: unknown, right: unknown) => unknown
 }
@@ -80,7 +79,7 @@ class StreamJoinOperator {
     // Nothing equals a missing key, so the record has no match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
-    const isLate = time + afterMs + this.join.lateMs < this.context.eventTime()
+    const isLate = time + afterMs < this.context.watermark()
     const hasPartner = this.visitPartners(row, side, { from: time - beforeMs, to: time + afterMs })
     if (isLate) {
       if (!hasPartner && isOuter) this.emitPair(row, side, null)
@@ -99,7 +98,7 @@ class StreamJoinOperator {
   ): boolean {
     const other = this.sides[side === 'left' ? 'right' : 'left']
     // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
-    const oldest = Math.max(from, this.context.eventTime() - other.afterMs - this.join.lateMs)
+    const oldest = Math.max(from, this.context.watermark() - other.afterMs)
     const partners: Item<unknown>[] = []
     const visit = (item: Item<unknown>): Item<unknown> | void => {
       if (item.time < oldest || item.time > to || item.mark === ALONE) return undefined

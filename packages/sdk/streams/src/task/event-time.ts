@@ -1,14 +1,66 @@
+// The model of time, as docs/internals/streams-time.md describes it: the event time of a record, the watermark of a partition, the watermark of a step,
+// and the clock. This module is pure. The clock comes in as `now`.
+import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
-/** The watermark that a task sends downstream through a repartition topic. `time` is null before its first record. */
+const DAY_MS = 86_400_000
+/** How long an idle input may hold back the others for a pending result, beyond its known delay. A timer can be a month away. */
+const MAX_HOLD_MS = 2 * 3_600_000
+
+/** A time that is more than a day ahead comes from a wrong clock. It advances no watermark, expires no state and waits for no timer. */
+export function isPlausible(time: number, now: number): boolean {
+  return time <= now + DAY_MS
+}
+
+/** A stored watermark. One that is implausible was written by a worker with a wrong clock, and would make every record late. */
+export function restoredTime(time: number | null | undefined, now: number): number {
+  return typeof time === 'number' && isPlausible(time, now) ? time : -Infinity
+}
+
+/** What a partition or a step reports downstream. */
+export interface Watermark {
+  /** Only records advance it. */
+  readonly time: number
+  readonly isIdle: boolean
+  /** While it is idle: the clock, less the lag of the records. It fires timers, but makes no record late. */
+  readonly clock: number
+  /** The earliest event time of a result that an upstream timer will emit, or Infinity. */
+  readonly next: number
+  /** How long the upstream steps delay their results. */
+  readonly delayMs: number
+}
+
+/** The minimum over the active inputs. An idle input holds back the others only at its next result, which would otherwise be late. */
+function minimum(inputs: Iterable<Watermark>): Watermark {
+  let active = Infinity
+  let idle = Infinity
+  let hold = Infinity
+  let next = Infinity
+  let clock = -Infinity
+  let delayMs = 0
+  for (const input of inputs) {
+    next = Math.min(next, input.next)
+    delayMs = Math.max(delayMs, input.delayMs)
+    if (!input.isIdle) active = Math.min(active, input.time)
+    else if (input.time > -Infinity) {
+      idle = Math.min(idle, input.time)
+      clock = Math.max(clock, input.clock)
+      const waitMs = input.next - Math.max(input.time, input.clock)
+      if (waitMs <= input.delayMs + MAX_HOLD_MS) hold = Math.min(hold, input.next - 1)
+    }
+  }
+  if (active < Infinity) return { time: Math.min(active, hold), isIdle: false, clock: -Infinity, next, delayMs }
+  return { time: idle < Infinity ? idle : -Infinity, isIdle: true, clock: Math.min(clock, hold), next, delayMs }
+}
+
+/** A `Watermark` on its way through a repartition topic. `time` is null before the first record. */
 export interface Marker {
-  /** The id of the task. */
+  /** The ID of the task. */
   readonly from: string
   readonly time: number | null
   readonly isIdle: boolean
-  /** For an idle task, as in `Reached`. Missing if no result is pending, and in markers of earlier versions. */
   readonly next?: number
-  /** How far ahead of `time` the clock of an idle task was. Missing for 0, and in markers of earlier versions. */
+  /** `clock` minus `time`. Default: 0. */
   readonly aheadMs?: number
 }
 
@@ -25,320 +77,238 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
   return JSON.parse(Buffer.from(header.value).toString()) as Marker
 }
 
-/**
- * The progress of event time at a point in the graph.
- *
- * Only records advance the watermark. When all inputs are idle, event time advances with the clock, so that the last windows close. That time is tracked
- * separately, because more records may arrive: when one does, both are equal again.
- */
-export interface Reached {
-  /** The watermark, as derived from records. It never decreases. */
-  readonly time: number
-  /** `time`, or later if this point is idle. */
-  readonly clock: number
-  /** An idle point does not hold back the others. */
-  readonly isIdle: boolean
-  /** The earliest timestamp of the results that the clock will emit here. Infinity: none is pending. */
-  readonly next: number
-}
-
-/** The watermark of a channel, since when it is idle, and `next` if a result is pending. */
+/** A watermark in the metadata of an offset. `idleFrom` is the watermark plus its lag, or null for an upstream task that is active. */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
-/** By channel. The one with the empty name has the time of the source. Earlier versions have no `next`. */
+/** By upstream task. The empty name stands for the partition itself. */
 export type ChannelTimes = Readonly<Record<string, ChannelTime>>
 
-/** The topic of a source, or one of the tasks that write to its repartition topic. */
-interface Channel {
-  /** The id of the task; empty for a topic. */
-  readonly name: string
-  time: number
-  /** From then on event time advances with the clock. Infinity for a task that is active or has not reported yet: only it knows what it still has to read. */
-  idleFrom: number
-  /** It is not idle before this time, even without records: after a restart, there may be records from the downtime. */
-  activeUntil: number
-  next: number
-  /** Whether the task has sent a marker since the start. */
-  hasReported: boolean
+export function finite(time: number): number | null {
+  return Number.isFinite(time) ? time : null
 }
 
-/** A record this far ahead of the clock does not advance the watermark, or all others would be late. */
-export const MAX_AHEAD_MS = 86_400_000
-/** Records that existed at the start are assumed to have arrived at about their event time, unless they are older than this. */
-const RECENT_MS = 86_400_000
-
-/**
- * The partition of a task, which identifies it among the writers of a topic: they all belong to one sub-topology. The sub-topology number, which comes first
- * in the ID, changes in an application version that has more sub-topologies before it.
- */
-function partitionOf(task: string): string {
-  return task.slice(task.lastIndexOf('_') + 1)
-}
-
-export interface SourceTimeOptions {
+export interface PartitionOptions {
   readonly idleMs: number
-  /** The tasks that write to the topic; null for an input topic. */
-  readonly tasks: readonly string[] | null
   readonly now: number
-  /** The times of an earlier run. */
+  /** The `snapshot` of the last commit. */
   readonly times: ChannelTimes
 }
 
-/** The watermark of a source. A topic is idle if it has had no records for longer than `idleMs`, or has none at all. */
-export class SourceTime implements Reached {
+/** The watermark of a partition of an input topic: the highest plausible event time of its records. */
+export class InputWatermark implements Watermark {
   time: number
+  isIdle = false
   clock = -Infinity
-  next = Infinity
-  isIdle = true
-  private isStale = true
-  private isUnread = false
-  /** Whether it reads records that existed at the start. */
-  private isCatchingUp = true
-  /** By then, each active task that writes to the topic has reported. */
-  private allReportedAt = Infinity
-  private held = Infinity
-  private updatedAt = -Infinity
+  readonly next = Infinity
+  readonly delayMs = 0
+  /** When it becomes idle, unless a record arrives. */
+  idleAt: number
   private readonly idleMs: number
-  /** By partition of the task. */
-  private readonly channels: ReadonlyMap<string, Channel>
+  /** How far the watermark was behind the clock when the last record arrived. It is never negative, so `clock` never runs ahead of real time. */
+  private lagMs: number
+  /** The lag before the start. Null once the records that existed then have been read. */
+  private backlogLagMs: number | null
 
-  constructor({ idleMs, tasks, now, times }: SourceTimeOptions) {
+  constructor({ idleMs, now, times }: PartitionOptions) {
+    const [time, idleFrom] = times[''] ?? []
     this.idleMs = idleMs
-    const before = new Map(Object.entries(times).map(([task, reached]) => [partitionOf(task), reached]))
-    // The clock was wrong if a time is so far ahead.
-    const timeIn = (time: number | null): number => (time === null || time > now + MAX_AHEAD_MS ? -Infinity : time)
-    // A source with a known watermark has had markers from all of its tasks, but there may have been too many to store. Each gets some time to report again.
-    const unknown: ChannelTime = [null, tasks !== null && before.has('') ? now + idleMs : null]
-    const channel = (name: string): Channel => {
-      const [last, since, next = Infinity] = before.get(partitionOf(name)) ?? unknown
-      const time = timeIn(last)
-      const common = { name, time, next, hasReported: false }
-      if (tasks === null) {
-        const idleFrom = time === -Infinity ? now : Math.min(since ?? Infinity, now + idleMs)
-        return { ...common, idleFrom, activeUntil: -Infinity }
-      }
-      // A task reports only once that it is idle, so this must be known after a restart, too.
-      return { ...common, idleFrom: since ?? Infinity, activeUntil: time === -Infinity ? -Infinity : now + idleMs }
-    }
-    this.channels = new Map((tasks ?? ['']).map((name) => [partitionOf(name), channel(name)]))
-    this.time = timeIn(before.get('')?.[0] ?? null)
+    this.time = restoredTime(time, now)
+    const isEmpty = this.time === -Infinity
+    this.idleAt = isEmpty ? now : Math.min(idleFrom ?? Infinity, now + idleMs)
+    this.lagMs = this.backlogLagMs = isEmpty ? 0 : Math.max(0, this.idleAt - idleMs - this.time)
   }
 
-  record(time: number, now: number): void {
-    const channel = this.channels.get('')
-    if (channel === undefined) return
-    const isPlausible = time <= now + MAX_AHEAD_MS
-    if ((isPlausible && time > channel.time) || channel.activeUntil <= now) this.isStale = true
-    if (isPlausible && time > channel.time) channel.time = time
-    channel.activeUntil = now + this.idleMs
-    const cameAt = this.isCatchingUp && time <= now && time > now - RECENT_MS ? time : now
-    channel.idleFrom = cameAt + this.idleMs
+  record(eventTime: number, writtenAt: number, now: number): void {
+    if (eventTime > this.time && isPlausible(eventTime, now)) this.time = eventTime
+    this.idleAt = now + this.idleMs
+    this.lagMs = Math.max(0, now - this.time)
+    // The time that a recent record has waited for the task to start is not lag: windows that ended meanwhile close without further delay.
+    if (this.backlogLagMs !== null && this.lagMs < DAY_MS)
+      this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
   }
 
-  /** Whether the topic has records that were not processed yet: then it is not idle. */
-  setUnread(isUnread: boolean, now: number): void {
-    if (isUnread === this.isUnread) return
-    this.isStale = true
-    this.isUnread = isUnread
-    if (!isUnread) this.isCatchingUp = false
-    if (this.channels.has('') || (isUnread && now >= this.allReportedAt)) return
-    if (!isUnread) this.allReportedAt = Math.min(this.allReportedAt, now + this.idleMs)
-    // A task that was idle may have records by now, and be about to start, too. Its marker may be among the unread records.
-    for (const channel of this.channels.values())
-      if (!channel.hasReported) channel.activeUntil = isUnread ? Infinity : this.allReportedAt
+  update(now: number, { hasUnread }: { readonly hasUnread: boolean }): void {
+    if (!hasUnread) this.backlogLagMs = null
+    this.isIdle = !hasUnread && now >= this.idleAt
+    this.clock = this.isIdle ? now - this.idleMs - this.lagMs : -Infinity
   }
 
-  /** Its progress when a record of another topic with this timestamp is processed: earlier timestamps come first. */
-  at(passing: number): number {
-    return this.isUnread && this.channels.has('') ? Math.max(this.time, passing) : this.time
-  }
-
-  marker({ from, time, isIdle, next, aheadMs = 0 }: Marker, now: number): void {
-    const channel = this.channels.get(partitionOf(from))
-    if (channel === undefined) return
-    const hasMoved = time !== null && time > channel.time
-    if (!isIdle) channel.idleFrom = Infinity
-    else if (hasMoved || channel.idleFrom === Infinity) channel.idleFrom = now - aheadMs
-    if (hasMoved) channel.time = time
-    channel.next = next ?? Infinity
-    channel.activeUntil = -Infinity
-    channel.hasReported = true
-    this.isStale = true
-  }
-
-  /** Returns whether something has changed. */
-  update(now: number): boolean {
-    // Most records change nothing, and there may be hundreds of writers.
-    if (!this.isStale && now === this.updatedAt) return false
-    this.isStale = false
-    this.updatedAt = now
-    const { time, clock, next, isIdle } = this
-    const reached = new Merged()
-    for (const channel of this.channels.values()) {
-      const { idleFrom, activeUntil, time: own } = channel
-      const isIdleNow = now >= idleFrom && now >= activeUntil
-      reached.add(own, isIdleNow ? own + (now - idleFrom) : own, { isIdle: isIdleNow, next: channel.next })
-    }
-    this.time = Math.max(time, reached.time)
-    this.isIdle = reached.isIdle && !this.isUnread
-    this.clock = this.isIdle ? Math.max(this.time, reached.clock) : this.time
-    this.next = reached.next
-    this.held = reached.held
-    return this.time > time || this.clock !== clock || this.isIdle !== isIdle || this.next !== next
-  }
-
-  /** When the clock alone may advance event time to `time`. Infinity: it cannot. */
-  reaches(time: number, now: number): number {
-    if (time === Infinity || this.clock >= time || this.held < time) return Infinity
-    let first = Infinity
-    for (const { idleFrom, activeUntil, time: own } of this.channels.values()) {
-      const from = Math.max(idleFrom, activeUntil)
-      first = Math.min(first, now < from ? from : idleFrom + time - own)
-    }
-    return first
-  }
-
-  /** For the next run. */
-  times(): ChannelTimes {
-    const finite = (time: number): number | null => (Number.isFinite(time) ? time : null)
-    const own = { name: '', time: this.time, idleFrom: Infinity, next: Infinity }
-    return Object.fromEntries(
-      Array.from([own, ...this.channels.values()], ({ name, time, idleFrom, next }): [string, ChannelTime] => [
-        name,
-        [finite(time), finite(idleFrom), ...(next === Infinity ? ([] as const) : ([next] as const))],
-      ]).filter(([, [time, idleFrom]]) => time !== null || idleFrom !== null),
-    )
+  snapshot(): ChannelTimes {
+    return { '': [finite(this.time), finite(this.time + this.lagMs + this.idleMs)] }
   }
 }
 
-/**
- * An idle input with results that the clock will emit holds back the others until then, or those results would be late. The wait is limited to this, such as for
- * a timer in a month.
- */
-const MAX_HELD_MS = 2 * 3_600_000
-
-/** Merges the watermarks of several inputs. Idle inputs are considered only if all are idle. */
-class Merged {
-  isIdle = true
-  next = Infinity
-  /** Just before the next result that an idle input emits. */
-  held = Infinity
-  private least = Infinity
-  private minIdle = Infinity
-  private furthest = -Infinity
-
-  add(time: number, clock: number, { isIdle, next }: Pick<Reached, 'isIdle' | 'next'>): void {
-    if (next < this.next) this.next = next
-    if (!isIdle) {
-      this.isIdle = false
-      if (time < this.least) this.least = time
-    } else if (time > -Infinity) {
-      if (time < this.minIdle) this.minIdle = time
-      if (clock > this.furthest) this.furthest = clock
-      if (next <= this.held && next - clock <= MAX_HELD_MS) this.held = next - 1
-    }
-  }
-
-  get time(): number {
-    if (!this.isIdle) return Math.min(this.least, this.held)
-    return this.minIdle === Infinity ? -Infinity : this.minIdle
-  }
-
-  get clock(): number {
-    return Math.min(this.furthest, this.held)
-  }
+/** The last marker of an upstream task. */
+interface Writer {
+  readonly task: string
+  readonly time: number
+  /** When its `clock` equals `time`. Null while it is active: only the task itself knows what it still has to read. */
+  readonly idleFrom: number | null
+  readonly next: number
+  /** Whether this is known only from before the start. */
+  readonly isRestored: boolean
 }
 
-export interface NodeTimeOptions {
-  /** Results are emitted up to this long after the watermark has passed them. */
-  readonly delayMs: number
-  /** Advances the event time of a step, and returns when its next timer is due. */
-  readonly onTime: ((time: number, clock: number) => number) | null
-  /** `reached` of an earlier run. */
-  readonly reached: number
+/** Identifies a task among the writers of a topic. The number of its sub-topology, which comes first, can change in a new version. */
+function writerId(task: string): string {
+  return task.slice(task.lastIndexOf('_') + 1)
 }
 
-/** The watermark of a step or sink, derived from those of its inputs. */
-export class NodeTime implements Reached {
-  /** These are for the downstream nodes. */
-  time = -Infinity
+/** The watermark of a partition of a repartition topic: the minimum over the tasks that write to it. */
+export class RepartitionWatermark implements Watermark {
+  time: number
+  isIdle = false
   clock = -Infinity
   next = Infinity
-  isIdle = true
-  /** The watermark for this node. */
-  reached: number
-  /** The minimum lag of this watermark behind that of the sources. */
-  readonly behindMs: number
-  private readonly inputs: readonly Reached[]
-  private readonly options: NodeTimeOptions
-  /** The event times at the arrival of the rows that are still in the node. */
-  private readonly held = new Set<{ readonly time: number }>()
+  readonly delayMs: number
+  /** A task that was idle before the start may have records by now. It counts as active until this time, `idleMs` after the backlog was read. */
+  idleAt = Infinity
+  private awaitsWriters = true
+  private readonly idleMs: number
+  private readonly writers = new Map<string, Writer>()
 
-  constructor(inputs: readonly Reached[], options: NodeTimeOptions) {
-    this.inputs = inputs
-    this.options = options
-    this.reached = options.reached
-    this.behindMs = Math.max(
-      0,
-      ...inputs.map((input) => (input instanceof NodeTime ? input.behindMs + input.options.delayMs : 0)),
+  constructor(tasks: readonly string[], delayMs: number, { idleMs, now, times }: PartitionOptions) {
+    this.idleMs = idleMs
+    this.delayMs = delayMs
+    this.time = restoredTime(times['']?.[0], now)
+    const stored = new Map(Object.entries(times).map(([task, time]) => [writerId(task), time]))
+    // A task reports only once that it is idle, and there may have been too many tasks to store.
+    const unknown: ChannelTime = [null, stored.has('') ? now : null]
+    for (const task of tasks) {
+      const [time, idleFrom, next = Infinity] = stored.get(writerId(task)) ?? unknown
+      this.writers.set(writerId(task), { task, time: restoredTime(time, now), idleFrom, next, isRestored: true })
+    }
+  }
+
+  /** The task of an added partition joins with its first marker. */
+  marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
+    const time = Math.max(reported ?? -Infinity, this.writers.get(writerId(task))?.time ?? -Infinity)
+    // A version with a longer delay reports less than the one before.
+    const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
+    this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false })
+  }
+
+  update(now: number, { hasUnread }: { readonly hasUnread: boolean }): void {
+    if (!hasUnread) this.idleAt = Math.min(this.idleAt, now + this.idleMs)
+    if (!hasUnread && now >= this.idleAt) this.awaitsWriters = false
+    const all = minimum(
+      Array.from(this.writers.values(), ({ time, idleFrom, next, isRestored }) => {
+        const isIdle = idleFrom !== null && !(isRestored && this.awaitsWriters)
+        const clock = isIdle ? Math.min(now, time + now - idleFrom) : -Infinity
+        return { time, isIdle, clock, next, delayMs: this.delayMs }
+      }),
     )
+    this.time = Math.max(this.time, all.time)
+    this.isIdle = all.isIdle && !hasUnread
+    this.clock = this.isIdle ? all.clock : -Infinity
+    this.next = all.next
   }
 
-  /** Whether the watermark is ahead of what the inputs currently report, because one of them was idle. */
-  get isAhead(): boolean {
-    return this.reached > Math.min(...this.inputs.map(({ time }) => time))
+  snapshot(): ChannelTimes {
+    const times: Record<string, ChannelTime> = this.time === -Infinity ? {} : { '': [this.time, null] }
+    for (const { task, time, idleFrom, next } of this.writers.values())
+      if (time > -Infinity || idleFrom !== null)
+        times[task] = next === Infinity ? [finite(time), idleFrom] : [finite(time), idleFrom, next]
+    return times
+  }
+}
+
+export interface StepTiming {
+  /** The grace period. */
+  readonly lateMs: number
+  /** How long after its inputs have passed their event time the step may emit results. */
+  readonly delayMs: number
+}
+
+/** The watermark of a step or sink. The fields of `Watermark` are those of its output. */
+export class StepWatermark implements Watermark {
+  time = -Infinity
+  isIdle = false
+  clock = -Infinity
+  next = Infinity
+  readonly delayMs: number
+  private readonly inputs: readonly Watermark[]
+  private readonly timing: StepTiming
+  private input: Watermark
+  /** It stays where it is when an idle input returns with older records. */
+  private highestInput: number
+  private closedTime = -Infinity
+  /** For each row in an asynchronous call, the oldest first: what the inputs had reached when it arrived. */
+  private readonly holds = new Set<{ readonly time: number }>()
+
+  /** `reached` is the `snapshot` of the last commit. */
+  constructor(inputs: readonly Watermark[], timing: StepTiming, reached: number) {
+    assert(timing.lateMs >= 0 && timing.delayMs >= 0, 'a step has a negative grace period or delay')
+    this.inputs = inputs
+    this.timing = timing
+    this.input = minimum(inputs)
+    this.highestInput = reached
+    this.delayMs = this.input.delayMs + timing.delayMs
   }
 
-  /** Downstream nodes receive the watermark after all rows that its timers emit. */
-  update(): void {
-    const { delayMs, onTime } = this.options
-    const all = this.merged()
-    if (all.time > this.reached) this.reached = all.time
-    const clock = all.isIdle ? Math.max(this.reached, all.clock) : this.reached
-    const due = onTime?.(this.reached, clock) ?? Infinity
-    // Other timers are due, and have to wait. Until then nothing changes for the downstream nodes.
-    if (due <= clock) return void (this.isIdle = false)
-    this.isIdle = all.isIdle && this.held.size === 0
-    this.time = this.behindHeld(this.reached) - delayMs
-    this.clock = this.isIdle ? clock - delayMs : this.time
-    this.next = Math.min(all.next, due) - delayMs
+  /** What the inputs have reached if no upstream timer is due, also before the first `advance`. */
+  get reached(): number {
+    const times = this.inputs.map((input) =>
+      input instanceof StepWatermark ? input.reached - input.timing.delayMs : input.time,
+    )
+    return Math.max(this.highestInput, Math.min(...times))
   }
 
-  /** This runs for every record. Most steps have one input, and while it is not idle, there is nothing to merge. */
-  private merged(): Reached {
-    const [first] = this.inputs
-    if (first !== undefined && !first.isIdle && this.inputs.length === 1) return first
-    const all = new Merged()
-    for (const input of this.inputs) all.add(input.time, input.clock, input)
-    return all
+  /** The watermark as the step's operator sees it: the minimum over the active inputs, less the grace period. It never moves back. */
+  get closed(): number {
+    return this.closedTime
   }
 
-  /** What `reached` will be after a record with this timestamp, unless the upstream nodes change it. */
-  coming(passing: number): number {
-    return this.comingFrom(passing).time
+  /** Event-time timers up to this time are due. */
+  get due(): number {
+    return Math.max(this.closedTime, this.input.clock - this.timing.lateMs)
   }
 
-  private comingFrom(passing: number): Pick<Reached, 'time' | 'isIdle'> {
-    const all = new Merged()
-    for (const input of this.inputs)
-      if (input instanceof NodeTime) {
-        const { time, isIdle } = input.comingFrom(passing)
-        all.add(time - input.options.delayMs, input.clock, { isIdle, next: input.next })
-      } else all.add(input instanceof SourceTime ? input.at(passing) : input.time, input.clock, input)
-    return { time: this.behindHeld(Math.max(this.reached, all.time)), isIdle: all.isIdle }
+  close(time: number): void {
+    assert(time < Infinity, 'a watermark is not a time')
+    if (time > this.closedTime) this.closedTime = time
   }
 
-  /** The watermark does not pass the oldest row that is still in the node. */
-  private behindHeld(time: number): number {
-    if (this.held.size === 0) return time
-    const [oldest] = this.held
-    return Math.min(time, oldest?.time ?? Infinity)
+  /** Takes over what the inputs report. The step then fires its timers, and calls `publish`. */
+  advance(now: number): void {
+    // This runs for every record, and most steps have one input.
+    const only = this.inputs.length === 1 ? this.inputs[0] : undefined
+    this.input = only?.isIdle === false ? only : minimum(this.inputs)
+    assert(this.input.clock <= now, 'the idle clock is ahead of real time')
+    this.highestInput = Math.max(this.highestInput, this.input.time)
+    this.close(this.highestInput - this.timing.lateMs)
   }
 
-  /** Holds the watermark until the returned function is called, so that no result of the current row is late. */
+  /** Passes the watermark on, but never ahead of a result: timers that are still due and pending calls hold it back. */
+  publish(nextTimer: number): void {
+    const { input, holds } = this
+    const { lateMs, delayMs } = this.timing
+    const hasDue = nextTimer <= this.due
+    this.isIdle = input.isIdle && !hasDue && holds.size === 0
+    this.clock = this.isIdle ? input.clock - delayMs : -Infinity
+    if (hasDue) return
+    const oldest = holds.size === 0 ? undefined : holds.values().next().value
+    const time = (oldest?.time ?? this.highestInput) - delayMs
+    assert(time >= this.time, 'the watermark of a step has moved back')
+    this.time = time
+    this.next = Math.min(input.next, nextTimer + lateMs) - delayMs
+  }
+
+  /** Holds the output until the returned function is called, so that no result of the current row is late. */
   hold(): () => void {
-    const row = { time: this.reached }
-    this.held.add(row)
-    return () => this.held.delete(row)
+    const hold = { time: this.highestInput }
+    this.holds.add(hold)
+    return () => this.holds.delete(hold)
+  }
+
+  /** How long the clock takes to reach a timer. Infinity while an input is active, or the clock waits for an upstream result. */
+  untilDue(timer: number): number {
+    const { clock, next } = this.input
+    return clock === next - 1 ? Infinity : timer + this.timing.lateMs - clock
+  }
+
+  /** `reached`, or null if it follows from the inputs. */
+  snapshot(): number | null {
+    return this.inputs.some(({ time }) => time < this.highestInput) ? this.highestInput : null
   }
 }

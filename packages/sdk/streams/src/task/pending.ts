@@ -1,5 +1,3 @@
-import { TimeHeap } from './heap.ts'
-
 /** With this many rows in asynchronous steps, the task applies backpressure. */
 const MAX_ROWS = 1_000
 
@@ -9,7 +7,8 @@ const MAX_WAIT_MS = 3_600_000
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
   count = 0
-  private readonly later = new TimeHeap<() => void>()
+  /** At most one for each running call and each partial batch. */
+  private readonly timeouts = new Set<{ readonly time: number; readonly run: () => void }>()
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   private readonly drains: (() => void)[] = []
   private readonly limits: (() => boolean)[] = []
@@ -20,7 +19,7 @@ export class Pending {
 
   /** When `advance` has something to do, or Infinity. */
   get next(): number {
-    return this.later.next
+    return this.timeouts.values().reduce((next, { time }) => Math.min(next, time), Infinity)
   }
 
   get isFull(): boolean {
@@ -65,8 +64,10 @@ export class Pending {
     for (const run of this.drains) run()
   }
 
-  at(time: number, run: () => void): void {
-    this.later.add(time, run)
+  at(time: number, run: () => void): () => void {
+    const timeout = { time, run }
+    this.timeouts.add(timeout)
+    return () => void this.timeouts.delete(timeout)
   }
 
   watch(giveUp: (waitedMs: number) => void): () => void {
@@ -85,6 +86,6 @@ export class Pending {
   }
 
   advance(now: number): void {
-    while (this.later.next <= now) this.later.take()()
+    for (const timeout of this.timeouts) if (timeout.time <= now && this.timeouts.delete(timeout)) timeout.run()
   }
 }

@@ -1,12 +1,106 @@
 import type { ConsumedRecord, Format } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
+import type { Part } from '../graph/topology.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
+import { InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
+import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
 /** Holds the old value of a change, in the records of a table that pass through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
+
+/** Processing time waits this long for the next record before it advances with the clock. */
+const ARRIVAL_IDLE_MS = 1000
+
+/** A source node in one task. It turns records into rows, and reports their event times to the watermark of its partition. */
+export class Source {
+  readonly node: SourceNode
+  readonly watermark: InputWatermark | RepartitionWatermark
+  private readonly partition = { hasUnread: true }
+  /** The record that `eventTime` has decoded, until it is read. */
+  private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
+
+  constructor(node: SourceNode, { now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
+    // Downstream of a repartition topic, the clock must not overtake the next record, which waits for a commit.
+    const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
+    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
+    this.node = node
+    this.watermark =
+      node.role === 'repartition'
+        ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
+        : new InputWatermark(options)
+  }
+
+  /** `unread` has the topics with records that were not processed yet. */
+  advance(now: number, unread: readonly string[]): void {
+    this.partition.hasUnread = unread.includes(this.node.topic)
+    this.watermark.update(now, this.partition)
+  }
+
+  /** The time by which a record is interleaved with other topics. One without a plausible event time comes first, so that it blocks nothing. */
+  eventTime(record: ConsumedRecord, now: number): number {
+    let time = record.timestamp
+    if (this.node.role === 'repartition') time = ownTime(record).timestamp
+    else if (typeof this.node.at === 'function')
+      try {
+        if (this.head?.record !== record) this.head = { record, row: readRow(this.node, record, now) }
+        time = this.head.row?.timestamp ?? -Infinity
+      } catch {
+        // `read` reports the error.
+        return -Infinity
+      }
+    return isPlausible(time, now) ? time : -Infinity
+  }
+
+  /** Returns null for a marker, and for a tombstone that a stream skips. Throws what the formats throw. */
+  read(record: ConsumedRecord, now: number): Row | null {
+    const { node, watermark, head } = this
+    let row: Row | null = null
+    if (watermark instanceof RepartitionWatermark) {
+      const marker = markerIn(record)
+      if (marker === null) return readRow(node, record, now)
+      watermark.marker(marker, now)
+    } else {
+      this.head = null
+      row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
+      if (row !== null) watermark.record(row.timestamp, record.timestamp, now)
+    }
+    watermark.update(now, this.partition)
+    return row
+  }
+}
+
+function markerIn({ value, headers }: ConsumedRecord): Marker | null {
+  return value === null ? readMarker(headers) : null
+}
+
+/** The source whose event times order a topic comes first. A topic can have several, and the order matters most to those that feed a join. */
+export function joinedFirst(sources: readonly Source[], { steps }: Part): Source[] {
+  const joined = new Set<string>()
+  for (const { name, inputs, stores, reads } of steps.toReversed())
+    if (joined.has(name) || reads.length > 0 || (inputs.length > 1 && stores.length > 0))
+      for (const { node } of inputs) joined.add(node)
+  return sources.toSorted((a, b) => Number(joined.has(b.node.name)) - Number(joined.has(a.node.name)))
+}
+
+/** Which of the next records of several topics is processed first: the one with the lowest event time. */
+export function firstRecord(sources: readonly Source[], heads: readonly ConsumedRecord[], now: number): ConsumedRecord {
+  let first = heads[0] as ConsumedRecord
+  let earliest = Infinity
+  let table: ConsumedRecord | null = null
+  for (const head of heads) {
+    const source = sources.find(({ node }) => node.topic === head.topic) as Source
+    if (source.node.role === 'repartition' && markerIn(head) !== null) return head
+    const time = source.eventTime(head, now)
+    if (time < earliest) [first, earliest] = [head, time]
+    const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
+    if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
+  }
+  // A table has only the times at which it was written. An old event that was written later must find its values.
+  return table !== null && earliest < first.timestamp && table.timestamp <= first.timestamp ? table : first
+}
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
 export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {

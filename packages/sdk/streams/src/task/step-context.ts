@@ -30,22 +30,17 @@ export interface StepContext {
   output(name?: string): (row: Row) => void
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
-  /**
-   * The watermark, as derived from records. Records with an earlier timestamp may still arrive; each step has its own grace period. While the inputs are
-   * idle, timers later than this can fire.
-   */
-  eventTime(): number
-  /**
-   * Event time up to which state can be deleted. With `atLeastOnce` it is that of the last commit: after a crash, later records are processed again, and need their state.
-   */
-  settledTime(): number
-  /** What `eventTime` will be after this row, which the step is processing. The timers until then have not fired yet. */
-  comingTime(row: Row): number
+  /** The watermark of the step, which includes its grace period: what ends at or before it is closed. It never moves back. */
+  watermark(): number
+  /** The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later records may be processed again. */
+  safeWatermark(): number
+  /** Whether an event time counts as progress of time. The verdict is the one that the watermarks get. */
+  isPlausible(time: number): boolean
   /** The record that is being processed, for a row that has to wait. Null while timers fire. */
   input(): ConsumedRecord | null
   /** Passes a buffered row to `receive`. An error is attributed to the record that it came from: null for a timer that fires ahead of a record. */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
-  /** All values in milliseconds that the step's `late` setting has had in this state, by index. Empty if it has never changed. */
+  /** All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step without one. */
   readonly lates: readonly number[]
   /** Milliseconds since 1970. */
   wallClock(): number
@@ -73,8 +68,8 @@ export interface PendingWork {
   begin(row: Row): () => void
   /** Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which was passed to `begin`. */
   resume(row: Row, resume: () => void): void
-  /** Calls `run` once after this many milliseconds of wall-clock time. */
-  after(ms: number, run: () => void): void
+  /** Calls `run` once after this many milliseconds of wall-clock time. Returns the function that cancels it. */
+  after(ms: number, run: () => void): () => void
   /** For a call without a timeout: calls `giveUp` when commits have waited too long for it. Returns the function to call when it has completed. */
   watch(giveUp: (waitedMs: number) => void): () => void
   /** Calls `run` whenever the task waits until nothing is pending: a partial batch must be flushed then. */

@@ -1,20 +1,30 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Input, Receive, SinkNode, SourceNode } from '../graph/node.ts'
+import type { Input, Receive, SinkNode, StepNode } from '../graph/node.ts'
 import { changelogOf, inputsOf, type Part } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
-import { type Marker, type NodeTime, readMarker } from './event-time.ts'
+import {
+  type ChannelTimes,
+  finite,
+  isPlausible,
+  type Marker,
+  restoredTime,
+  StepWatermark,
+  type Watermark,
+} from './event-time.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
-import { readRow } from './source.ts'
+import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
 import { StepErrors } from './step-error.ts'
-import { StepRuntime } from './step-runtime.ts'
-import { type ReadCommitted, type Store, TaskStore } from './store.ts'
+import { StepTimers } from './step-timers.ts'
+import { type ReadCommitted, type Store, type StoreSpec, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
-import { type Source, sourceTime, OF_STEP, nodeTimes } from './part-times.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
+
+/** The suffix of a step's name among the committed watermarks of a source. */
+const STEP_SUFFIX = ' @'
 
 /**
  * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
@@ -25,17 +35,19 @@ import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
  */
 export class Task {
   readonly id: string
-  private readonly partition: number
   private readonly host: TaskHost
   private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
   private readonly sources: readonly Source[]
-  private readonly steps: readonly StepRuntime[]
-  /** The steps with timers. */
-  private readonly timed: readonly StepRuntime[]
+  private readonly ordering: readonly Source[]
+  /** By source: the function that takes its rows. */
+  private readonly forwarders: ReadonlyMap<Source, (row: Row) => void>
+  /** For the steps that have timers, in topological order. */
+  private readonly timers: StepTimers[] = []
+  private readonly stepCounters: Record<string, Record<string, number>> = {}
   private readonly sinks: readonly SinkNode[]
   /** The watermarks of steps and sinks, in topological order. */
-  private readonly times: ReadonlyMap<string, NodeTime>
+  private readonly watermarks: ReadonlyMap<string, StepWatermark>
   /** Whether there was an earlier run that has committed something. */
   private readonly hasRun: boolean
   /** The last marker sent to each topic. */
@@ -56,21 +68,11 @@ export class Task {
   private hasEnded = false
   /** Until it knows which topics have records, the clock is ignored, and timers that were due before the start still have to fire. */
   private isNew = true
-  /** Whether the watermark of a source has changed, and has not yet been propagated to the steps. */
-  private hasMoved = false
 
   constructor(options: TaskOptions) {
-    const {
-      application,
-      part,
-      partition,
-      host,
-      cachedEntries: capacity,
-      freezes = false,
-      checksState: checks = false,
-    } = options
+    const { application, part, partition, host } = options
+    const { cachedEntries: capacity, freezes = false, checksState: checks = false } = options
     this.id = `${part.id}_${partition}`
-    this.partition = partition
     this.host = host
     this.errors = new StepErrors((error) => host.failed(error))
     this.hasRun = Object.keys(options.times ?? {}).length > 0
@@ -87,30 +89,34 @@ export class Task {
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
-    const { receivers, steps } = this.operators(part, options)
-    this.steps = steps
-    this.timed = steps.filter((step) => step.hasTimers)
     this.sinks = part.sinks
-    this.sources = part.sources.map((node) => ({
-      node,
-      time: sourceTime(node, options),
-      forward: forwarder(part, { node: node.name }, receivers),
-    }))
-    this.times = nodeTimes(part, { sources: this.sources, steps, times: options.times ?? {} })
+    this.sources = part.sources.map((node) => new Source(node, options))
+    this.ordering = joinedFirst(this.sources, part)
+    this.watermarks = stepWatermarks(this.sources, options)
+    const receivers = this.operators(options)
+    this.forwarders = new Map(this.sources.map((one) => [one, forwarder(part, { node: one.node.name }, receivers)]))
+  }
+
+  /** Which record to process next, given the next one of each topic that has any. */
+  first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
+    return heads.length > 1 ? firstRecord(this.ordering, heads, this.now) : heads[0]
   }
 
   /** Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further records. */
   process(record: ConsumedRecord): void {
+    const { errors } = this
+    let hasMoved = this.isNew
     if (this.isNew) {
       this.advance(this.now)
-      for (const { time } of this.sources) time.setUnread(false, this.now)
+      for (const source of this.sources) source.advance(this.now, [])
     }
-    const { errors } = this
     errors.call(() => {
       errors.within(record, () => {
-        for (const source of this.sources) if (source.node.topic === record.topic) this.read(source, record)
+        for (const source of this.sources)
+          if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
       })
-      this.moveTime()
+      // A timer can be set for a time that has passed.
+      if (hasMoved || this.hasDue) this.moveTime()
     })
   }
 
@@ -121,26 +127,25 @@ export class Task {
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
     this.now = Math.max(this.now, now)
     this.wallClock = wallClock
-    for (const { node, time } of this.sources) time.setUnread(this.isNew || unread.includes(node.topic), this.now)
+    for (const source of this.sources) source.advance(this.now, this.isNew ? [source.node.topic] : unread)
     this.isNew = false
     this.pending.advance(this.now)
     if (!this.hasWallTimersLeft) this.wallTimers = wallClock
     this.errors.call(() => {
       this.moveTime()
-      for (const step of this.timed) step.moveClock(this.wallTimers)
+      for (const timers of this.timers) timers.fire('wall', this.wallTimers)
     })
-    this.hasWallTimersLeft = this.timed.some((step) => step.isDueBy('wall'))
+    this.hasWallTimersLeft = this.timers.some((timers) => timers.next('wall') <= this.wallTimers)
   }
 
   /** When `advance` may have something to do, if no record comes before: the task can sleep until then. Infinity: never. */
   wakeAt(): number {
-    let wake = this.pending.next
-    for (const step of this.steps) {
-      const eventTimer = step.next('event') + (this.times.get(step.node.name)?.behindMs ?? 0)
-      const wallTimer = this.now + (step.next('wall') - this.wallClock)
-      wake = Math.min(wake, wallTimer, ...this.sources.map(({ time }) => time.reaches(eventTimer, this.now)))
-    }
-    return wake
+    return Math.min(
+      this.pending.next,
+      ...this.sources.map(({ watermark }) => watermark.idleAt).filter((time) => time > this.now),
+      ...this.timers.map((timers) => this.now + timers.watermark.untilDue(timers.next('event'))),
+      ...this.timers.map((timers) => this.now + timers.next('wall') - this.wallClock),
+    )
   }
 
   /**
@@ -149,24 +154,24 @@ export class Task {
    */
   takeMarkers(): { readonly topic: string; readonly marker: Marker }[] {
     return this.sinks.flatMap(({ role, name, topic }) => {
-      const reached = this.times.get(name)
+      const reached = this.watermarks.get(name)
       const last = this.markers.get(topic)
       if (role === 'topic' || reached === undefined) return []
       const { isIdle, next } = reached
-      const time = reached.time === -Infinity ? null : reached.time
+      const time = finite(reached.time)
       // Downstream tasks expect records from a new task anyway. In an earlier run it may have reported that it is idle.
       if (last === undefined && time === null && !isIdle && !this.hasRun) return []
-      const told = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
-      if (JSON.stringify(told) === last) return []
-      this.markers.set(topic, JSON.stringify(told))
-      const aheadMs = reached.clock - reached.time
-      return [{ topic, marker: aheadMs > 0 ? { ...told, aheadMs } : told }]
+      const marker = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
+      if (JSON.stringify(marker) === last) return []
+      this.markers.set(topic, JSON.stringify(marker))
+      const aheadMs = finite(reached.clock - reached.time) ?? 0
+      return [{ topic, marker: aheadMs === 0 ? marker : { ...marker, aheadMs } }]
     })
   }
 
   /** Whether timers are due that had to wait. They come before the next record. */
   get hasDue(): boolean {
-    for (const step of this.timed) if (step.isDue || step.isDueBy('wall')) return true
+    for (const timers of this.timers) if (timers.isDue || timers.next('wall') <= this.wallTimers) return true
     return false
   }
 
@@ -198,7 +203,7 @@ export class Task {
   /** Takes the changes since the last commit. Only when the task is settled. Throws `UnstorableError`. */
   commit(): TaskCommit {
     if (this.pending.count > 0) throw new Error(`task ${this.id} has ${this.pending.count} rows in asynchronous steps`)
-    for (const step of this.steps) step.commit()
+    for (const timers of this.timers) timers.commit()
     return {
       changes: Array.from(this.stores.values(), (store) => store.takeChanges()).flat(),
       times: this.reachedTimes(),
@@ -208,7 +213,7 @@ export class Task {
   /** The database has the changes of the last commit, and the offsets are committed. */
   written(): void {
     for (const store of this.stores.values()) store.trim()
-    for (const step of this.steps) step.written()
+    for (const timers of this.timers) timers.written()
   }
 
   /** The database was changed externally. */
@@ -223,97 +228,95 @@ export class Task {
 
   /** The watermark of each topic that the task reads; -Infinity before the first record. */
   eventTimes(): ReadonlyMap<string, number> {
-    return new Map(this.sources.map(({ node, time }) => [node.topic, time.time]))
+    return new Map(this.sources.map(({ node, watermark }) => [node.topic, watermark.time]))
   }
 
   /** Counters of the steps, such as `late`, by step. */
   counters(): Readonly<Record<string, Readonly<Record<string, number>>>> {
-    return Object.fromEntries(this.steps.map(({ node, counters }) => [node.name, counters]))
+    return this.stepCounters
   }
 
   /** Creates the operators in reverse order, because each needs the functions of those downstream. */
-  private operators(
-    part: Part,
-    { lates = {}, mayRepeat = false }: TaskOptions,
-  ): { readonly receivers: Receivers; readonly steps: readonly StepRuntime[] } {
+  private operators(options: TaskOptions): Receivers {
     const receivers = new Map<string, Receive>()
-    const steps: StepRuntime[] = []
     const { errors, host } = this
-    for (const node of part.nodes.toReversed()) {
-      if (node.kind === 'source') continue
-      const pending = this.pendingWork(node.name)
-      if (node.kind === 'sink') {
+    for (const { name } of options.part.steps) this.stepCounters[name] = {}
+    for (const node of options.part.nodes.toReversed())
+      if (node.kind === 'step') receivers.set(node.name, errors.guarded(node.name, this.step(node, receivers, options)))
+      else if (node.kind === 'sink') {
         const to = { send: host.send.bind(host), limits: () => this.limits(node.topic), now: () => this.wallClock }
-        receivers.set(node.name, errors.guarded(node.name, sinkOperator(node, to, pending)))
-        continue
+        receivers.set(node.name, errors.guarded(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
       }
-      const step = new StepRuntime(node, {
-        partition: this.partition,
-        pending,
-        output: (output) => forwarder(part, { node: node.name, output }, receivers),
-        store: (name) => this.stores.get(name) ?? this.host.global(name),
-        timerKeys: (store) => this.host.timerKeys(store),
-        mustPause: () => host.mustPause?.() === true,
-        holdsTimers: () => host.holdsTimers?.() === true,
-        wallClock: () => this.wallClock,
-        comingTime: (row) => this.times.get(node.name)?.coming(row.timestamp) ?? -Infinity,
-        input: () => errors.input,
-        resume: (row, input, receive) => errors.within(input, () => errors.guarded(node.name, receive)(row, 0)),
-        changes: this.changes,
-        equalKey: this.equalKey,
-        keyId: this.keyId,
-        lates: lates[node.name] ?? [],
-        mayRepeat,
-        failed: (error, record) => errors.fail(node.name, record, error),
-      })
-      steps.unshift(step)
-      receivers.set(node.name, errors.guarded(node.name, node.create(step)))
+    return receivers
+  }
+
+  private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
+    const { errors, host } = this
+    const watermark = this.watermarks.get(node.name) as StepWatermark
+    const counters = this.stepCounters[node.name] ?? {}
+    const lates = Object.hasOwn(options.lates ?? {}, node.name) ? options.lates?.[node.name] : undefined
+    const context: StepContext = {
+      partition: options.partition,
+      pending: this.pendingWork(node.name),
+      output: (output) => forwarder(options.part, { node: node.name, output }, receivers),
+      store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
+      storedKeys: <K>(store: string) => {
+        const { keys } = node.stores.find(({ name }) => name === store) as StoreSpec<K>
+        return Array.from(host.timerKeys(store), (bytes) => keys.decode(bytes, { topic: '', part: 'key' }))
+      },
+      timers: (store, onTimer, clock) => timers.create(store, onTimer, clock),
+      watermark: () => watermark.closed,
+      safeWatermark: () => timers.safeWatermark,
+      isPlausible: (time) => isPlausible(time, this.now),
+      wallClock: () => this.wallClock,
+      lates: lates ?? [node.lateMs ?? 0],
+      input: () => errors.input,
+      resume: (row, input, receive) => errors.within(input, () => errors.guarded(node.name, receive)(row, 0)),
+      changes: this.changes,
+      equalKey: this.equalKey,
+      keyId: this.keyId,
+      count: (counter) => void (counters[counter] = (counters[counter] ?? 0) + 1),
+      failed: (error, record) => errors.fail(node.name, record, error),
     }
-    return { receivers, steps }
+    const timers: StepTimers = new StepTimers(node, { watermark, context, options })
+    const receive = node.create(context)
+    if (timers.isUsed) this.timers.unshift(timers)
+    return receive
   }
 
   private limits(topic: string): TopicLimits {
     return this.host.limits?.(topic) ?? NO_LIMITS
   }
 
-  private read({ node, time, forward }: Source, record: ConsumedRecord): void {
-    const marker = node.role === 'repartition' && record.value === null ? readMarker(record.headers) : null
-    if (marker !== null) return time.marker(marker, this.now)
-    const row = this.decode(node, record, Math.max(this.now, time.time))
-    if (row === null) return
-    time.record(row.timestamp, this.now)
-    if (time.update(this.now)) this.hasMoved = true
-    forward(row)
-  }
-
-  private decode(node: SourceNode, record: ConsumedRecord, now: number): Row | null {
+  /** Returns whether the watermark of the source may have changed. */
+  private read(source: Source, record: ConsumedRecord): boolean {
+    const { time, isIdle } = source.watermark
+    let row: Row | null = null
     try {
-      return readRow(node, record, now)
+      row = source.read(record, this.now)
     } catch (error) {
-      this.errors.fail(node.name, null, error)
-      return null
+      this.errors.fail(source.node.name, null, error)
     }
+    if (row !== null) this.forwarders.get(source)?.(row)
+    return row === null || isIdle || source.watermark.time > time
   }
 
-  private moveTime(isForced = false): void {
-    let isChanged = isForced || this.hasMoved
-    this.hasMoved = false
-    for (const { time } of this.sources) if (time.update(this.now)) isChanged = true
-    // A timer can be set for a time that has passed.
-    for (const step of this.timed) if (step.isDue) isChanged = true
-    if (isChanged) for (const time of this.times.values()) time.update()
+  /** Advances the steps in topological order, so that a window closes only after the windows that feed it. */
+  private moveTime(): void {
+    let timed = 0
+    for (const watermark of this.watermarks.values()) {
+      const timers = this.timers[timed]?.watermark === watermark ? this.timers[timed++] : undefined
+      watermark.advance(this.now)
+      watermark.publish(timers?.fireDue() ?? Infinity)
+    }
   }
 
   /** By source. The first one also has the times of steps that have advanced without an idle source. */
   private reachedTimes(): TaskCommit['times'] {
-    const ahead = Array.from(this.times)
-      .filter(([, time]) => time.isAhead)
-      .map(([name, { reached }]) => [`${name}${OF_STEP}`, [reached, null]] as const)
+    const steps = Array.from(this.watermarks, ([name, one]) => [name + STEP_SUFFIX, [one.snapshot(), null]] as const)
+    const ahead = Object.fromEntries(steps.filter(([, [time]]) => time !== null))
     return Object.fromEntries(
-      this.sources.map(({ node, time }, at) => [
-        node.name,
-        at === 0 ? { ...time.times(), ...Object.fromEntries(ahead) } : time.times(),
-      ]),
+      this.sources.map(({ node, watermark }, at) => [node.name, { ...watermark.snapshot(), ...(at === 0 && ahead) }]),
     )
   }
 
@@ -324,10 +327,10 @@ export class Task {
       begin: (row) => {
         if (errors.input !== null) this.inputs.set(row, errors.input)
         this.pending.begin()
-        const release = this.times.get(step)?.hold()
+        const release = this.watermarks.get(step)?.hold()
         return () => {
           release?.()
-          this.outsideOfCalls(() => this.moveTime(true))
+          this.outsideOfCalls(() => this.moveTime())
           this.pending.end()
           this.host.answered?.()
         }
@@ -350,6 +353,23 @@ export class Task {
       this.pending.fail(error)
     }
   }
+}
+
+function stepWatermarks(
+  sources: readonly Source[],
+  { part, times = {}, now }: TaskOptions,
+): Map<string, StepWatermark> {
+  const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
+  const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
+  const steps = new Map<string, StepWatermark>()
+  for (const node of part.nodes) {
+    if (node.kind === 'source') continue
+    const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
+    const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
+    const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
+    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs }, reached))
+  }
+  return steps
 }
 
 type Receivers = ReadonlyMap<string, Receive>

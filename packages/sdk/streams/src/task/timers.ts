@@ -1,6 +1,6 @@
 import { text, type Format } from '@millrace/client'
 import { TimeHeap } from './heap.ts'
-import { keyText, partKeys } from './keys.ts'
+import { keyText } from './keys.ts'
 import { type Item, Lists, listStore } from './lists.ts'
 import type { OnTimer, StepContext, Timers } from './step-context.ts'
 import type { Store, StoreSpec } from './store.ts'
@@ -11,8 +11,8 @@ const BUCKET_MS = 1000
 /**
  * Keys of the lists. A step can have timers of all clocks in one store.
  *
- * - `event`: event time, which advances with the clock while the inputs are idle.
- * - `records`: the watermark, as derived from records. For expiring the state that late records still need.
+ * - `event`: the step's watermark, or the clock while its inputs are idle. For emitting results.
+ * - `records`: the watermark alone. For deleting state.
  * - `wall`: the wall clock.
  */
 export type TimerClock = 'event' | 'records' | 'wall'
@@ -22,11 +22,14 @@ export function timerStore(name: string, key: Format<unknown>): StoreSpec {
   return { ...listStore(name, text, key), hasTimers: true, writeOrder: 'first' }
 }
 
-/** The buckets in a timer store, from the keys that are in the database when a task starts. */
-export function storedBuckets(keys: Iterable<Uint8Array>, clock: TimerClock): Set<number> {
-  const { decode } = partKeys(text)
-  const found = Array.from(keys, (bytes) => decode(bytes, { topic: '', part: 'key' }))
-  return new Set(found.filter(({ key, part }) => key === clock && part === 0).map(({ start }) => start))
+export interface TimerQueueDeps {
+  readonly store: Store<never, never>
+  readonly onTimer: OnTimer
+  /** The starts of the stored lists. */
+  readonly buckets: Iterable<number>
+  /** Whether the other timers have to wait for the next call of `fire`. */
+  readonly mustPause?: () => boolean
+  readonly keyId?: StepContext['keyId']
 }
 
 /**
@@ -51,20 +54,7 @@ export class TimerQueue implements Timers {
 
   constructor(
     clock: TimerClock,
-    {
-      store,
-      onTimer,
-      buckets,
-      mustPause = () => false,
-      keyId = keyText,
-    }: {
-      store: Store<never, never>
-      onTimer: OnTimer
-      buckets: Iterable<number>
-      /** Whether the other timers have to wait for the next call of `fire`. */
-      mustPause?: () => boolean
-      keyId?: StepContext['keyId']
-    },
+    { store, onTimer, buckets, mustPause = () => false, keyId = keyText }: TimerQueueDeps,
   ) {
     this.clock = clock
     this.lists = new Lists(store)

@@ -1,12 +1,12 @@
 import { json, text } from '@millrace/client'
-import { type App, streams } from '@millrace/streams'
+import { type App, count, streams } from '@millrace/streams'
 import { Failures, TOO_LARGE } from './failures.ts'
 import { type Flow, Flows } from './flows.ts'
 import type { Value } from './items.ts'
 import { Random } from './random.ts'
 import { Relations } from './relations.ts'
 import { randomWindow } from './windows.ts'
-import { type Arrival, type Disturbance, type Outcome, World } from './world.ts'
+import { type Arrival, type Deployment, type Disturbance, type Outcome, World } from './world.ts'
 
 // The result of a program does not depend on when it ran. A seed makes a program, its input and what disturbs it; each runs three times.
 // With failures, its functions throw and its topics refuse records, and the result is the same without what has failed.
@@ -33,6 +33,10 @@ export interface Case {
   readonly failures: Failures
   readonly arrivals: readonly Arrival[]
   readonly disturbances: readonly Disturbance[]
+  /** Versions with compatible changes that must not affect the results. */
+  readonly deployments?: readonly Deployment[]
+  /** How long the last record is in its topic before the run `once` begins. Default: 1. */
+  readonly backlogMs?: number
 }
 
 export function caseOf(seed: number, { fails = false } = {}): Case {
@@ -46,8 +50,47 @@ export function caseOf(seed: number, { fails = false } = {}): Case {
   return { program, failures, arrivals, disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START) }
 }
 
+/** A case with event times that differ from the timestamps, long grace periods, a backfill, and new versions of the program. */
+export function timeCase(seed: number): Case {
+  const random = new Random(seed + 0.5)
+  const [lateMs, steps] = [random.pick([0, 20_000]), random.pick([1, 1, 2, 2, 3])]
+  const extraLateMs = (): number => random.pick([0, 0, 5 * MINUTE, 3 * HOUR])
+  const version = (number: number): Program => {
+    const app = streams('model')
+    // This renumbers the sub-topologies.
+    if (random.chance(0.5)) app.stream('unrelated').to('copies')
+    const shape = { lateMs, steps, extraLateMs, variesTime: true, isRevised: random.chance(0.5) }
+    const program = programOf(new Flows(app, new Random(seed), shape))
+    // This merges them, until a later version splits them again.
+    if (random.chance(0.5))
+      app
+        .stream(
+          ['s0', 's1', 'versions'].filter((topic) => app.describe().includes(`read ${topic}`)).concat('unrelated'),
+        )
+        .to('copies')
+    if (number > 0) app.stream('added').aggregate('added', { n: count() })
+    if (number > 1) app.table('added-table')
+    return program
+  }
+  // Each stream was written by a loader whose clock is ahead by its own amount.
+  const skews = new Map(['s0', 's1', 'versions'].map((topic) => [topic, random.pick([0, MINUTE, 20 * HOUR])]))
+  const arrivals = arrivalsOf(random, lateMs).map((one) => ({
+    ...one,
+    recordTimestamp: one.at + (skews.get(one.topic) ?? 0),
+  }))
+  const times = Array.from({ length: random.int(0, 3) }, () => random.pick(arrivals).at + random.int(1, MINUTE))
+  return {
+    program: version(0),
+    failures: new Failures(null),
+    arrivals,
+    disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START),
+    deployments: times.sort((a, b) => a - b).map((at, index) => ({ at, topology: version(index + 1).app.topology() })),
+    backlogMs: random.pick([1, 5 * HOUR, 30 * 24 * HOUR]),
+  }
+}
+
 function programOf(flows: Flows): Program {
-  const { app, random, shape, failures } = flows
+  const { app, random, failures } = flows
   const kind = random.pick(['rows', 'onClose', 'onChange', 'table'] as const)
   if (kind === 'table') {
     const relations = new Relations(flows)
@@ -64,7 +107,7 @@ function programOf(flows: Flows): Program {
     return { text: name, app, kind, model: flow.model }
   }
   const { aggregates, model } = flows.counted(flow)
-  const window = randomWindow(random, shape.lateMs)
+  const window = randomWindow(random, flows.late())
   stream.window(window.options).aggregate(flows.name(), aggregates, { emit: kind }).to('out')
   return {
     text: `${name}.window(${window.text}, ${kind})`,
@@ -135,11 +178,12 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
   })
 }
 
-/** `once`: everything is there when the program begins. `live`: it runs all the time. `disturbed`: as `live`, with stops, crashes and slow functions. */
+/** `once`: everything is there when the program begins. `live`: it runs all the time. `disturbed`: as `live`, with stops, crashes, slow functions and new versions. */
 const RUNS = ['once', 'live', 'disturbed'] as const
 
 /** What is wrong in each run; empty if nothing is. */
-export function faultsOf({ program, failures, arrivals, disturbances }: Case, seed: number): string[] {
+export function faultsOf(one: Case, seed: number): string[] {
+  const { program, failures, arrivals, disturbances, deployments = [], backlogMs = 1 } = one
   const expected = rowsAsText(program.model(arrivals), program.kind)
   const end = arrivals.at(-1)?.at ?? START
   return RUNS.flatMap((how) => {
@@ -147,8 +191,9 @@ export function faultsOf({ program, failures, arrivals, disturbances }: Case, se
       topology: program.app.topology(),
       arrivals,
       disturbances: how === 'disturbed' ? disturbances : [],
-      from: how === 'once' ? end + 1 : START,
-      to: end + 48 * HOUR,
+      deployments: how === 'disturbed' ? deployments : [],
+      from: how === 'once' ? end + backlogMs : START,
+      to: end + (how === 'once' ? backlogMs : 0) + 48 * HOUR,
       idleMs: program.app.idleMs,
       random: new Random(seed + 1),
       ...(failures.areDrawn && { limits: (topic: string) => failures.limits(topic) }),
@@ -197,7 +242,7 @@ function asText({ key, value }: Row): string {
 }
 
 /** What is in a list more often than in another one. */
-function without(list: readonly string[], others: readonly string[]): string[] {
+export function without(list: readonly string[], others: readonly string[]): string[] {
   const left = [...others]
   return list.filter((one) => {
     const at = left.indexOf(one)

@@ -4,7 +4,7 @@ import { Failures, type Flaw } from './failures.ts'
 import { type Item, joined, sessions, tableOf, type Totals, type Value } from './items.ts'
 import type { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
-import type { Arrival } from './world.ts'
+import { type Arrival, eventTime } from './world.ts'
 
 /** A stream of the library, and what it must contain. */
 export interface Flow {
@@ -16,17 +16,29 @@ export interface Flow {
 }
 
 export interface Shape {
-  /** How much later than others records can arrive, which is also the `late` of all windows. */
+  /** How much later than others records can arrive. */
   readonly lateMs: number
+  /** Returns by how much the `late` of the next step is longer than that. Default: 0. */
+  readonly extraLateMs?: () => number
   readonly steps: number
   /** Default: none. */
   readonly failures?: Failures
+  /** Whether event times come from `at`, and some versions of `asOf` from a window. */
+  readonly variesTime?: boolean
+  /** Whether this is a version with further stateless steps and another `keep`. */
+  readonly isRevised?: boolean
 }
 
 export const aggregates = { n: count<Value>(), s: sum((value: Value) => value.x), m: max((value: Value) => value.x) }
 
 export function passing(items: readonly Item[], { hits }: Flaw): Item[] {
   return items.filter(({ value }) => !hits(value))
+}
+
+function streamItems(input: readonly Arrival[], topics: readonly string[]): Item[] {
+  return input.flatMap(({ topic, key, value, timestamp }) =>
+    topics.includes(topic) && value !== null && key !== null ? [{ key, value: value as Value, at: timestamp }] : [],
+  )
 }
 
 /** Streams with random steps. Each step is built twice: with the library, and as plain code. */
@@ -53,6 +65,16 @@ export class Flows {
     return `step${++this.names}`
   }
 
+  late(): number {
+    return this.shape.lateMs + (this.shape.extraLateMs?.() ?? 0)
+  }
+
+  private read(topics: readonly string[]): Stream<string, Value> {
+    const at = this.shape.variesTime === true ? eventTime : 'timestamp'
+    const stream = this.app.stream(topics, { value: json<Value>(), at }) as Stream<string, Value>
+    return this.shape.isRevised === true ? stream.filter(() => true).map((value) => value) : stream
+  }
+
   tableOf(topic: string): Table<string, Value> {
     let table = this.tables.get(topic)
     if (table === undefined) this.tables.set(topic, (table = this.app.table(topic, { value: json<Value>() })))
@@ -68,11 +90,8 @@ export class Flows {
 
   source(): Flow {
     const topics = this.random.pick([['s0'], ['s1'], ['s0', 's1']])
-    const stream = this.app.stream(topics, { value: json<Value>() }) as Stream<string, Value>
-    const model: Flow['model'] = (input) =>
-      input.flatMap(({ topic, key, value, timestamp }) =>
-        topics.includes(topic) && value !== null && key !== null ? [{ key, value: value as Value, at: timestamp }] : [],
-      )
+    const stream = this.read(topics)
+    const model: Flow['model'] = (input) => streamItems(input, topics)
     return { text: topics.join('+'), stream, model, isOrdered: topics.length === 1 && this.shape.lateMs === 0 }
   }
 
@@ -146,7 +165,7 @@ export class Flows {
     const { stream, text } = before
     const { aggregates: all, model } = this.counted(before)
     const flaw = this.failures.flaw()
-    const window = randomWindow(this.random, this.shape.lateMs)
+    const window = randomWindow(this.random, this.late())
     const results = stream.window(window.options).aggregate(this.name(), all, { emit: 'onClose' })
     const change = ({ n, s }: Totals): Value => ({ u: `u${n % 3}`, x: s })
     return {
@@ -163,7 +182,7 @@ export class Flows {
 
   private joinedFlow(before: Flow): Flow {
     const { stream, model, text } = before
-    const { lateMs } = this.shape
+    const lateMs = this.late()
     const other = this.flow()
     const flaw = this.failures.flaw()
     const within = this.random.pick([30_000, 600_000])
@@ -202,26 +221,32 @@ export class Flows {
   private asOf(before: Flow): Flow {
     const { stream, model, text } = before
     const stepName = this.name()
-    const topic = this.app.stream('versions', { value: json<Value>() }) as Stream<string, Value>
+    const isDelayed = this.shape.variesTime === true && this.random.chance(0.4)
+    const topic = isDelayed
+      ? this.read(['versions'])
+          .window({ session: 60_000, late: this.late() })
+          .aggregate(`${stepName}-versions`, aggregates, { emit: 'onClose' })
+          .map(({ s }): Value => ({ u: 'u0', x: s }))
+      : this.read(['versions'])
+    const keep = this.shape.isRevised === true ? '20d' : '30d'
     // Behind an internal topic, versions come after records that are newer.
-    const isBehind = this.names % 2 === 1
+    const isBehind = this.shape.variesTime === true ? this.random.chance(0.3) : this.names % 2 === 1
     const versions = isBehind ? topic.keyBy((_, { key }) => key) : topic
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
       ...before,
       // Event time waits for the versions, too, and so do timers.
       isOrdered: false,
-      text: `${text}.asOf(versions${isBehind ? '.keyBy(key)' : ''})`,
-      stream: stream.asOf(stepName, versions, { keep: '30d', kind: 'left' }, merge),
+      text: `${text}.asOf(versions${isDelayed ? '.window' : ''}${isBehind ? '.keyBy(key)' : ''})`,
+      stream: stream.asOf(stepName, versions, { keep, kind: 'left' }, merge),
       model: (input) => {
-        const all = input.filter(({ topic, value }) => topic === 'versions' && value !== null)
+        const written = streamItems(input, ['versions'])
+        const all = isDelayed
+          ? sessions(written, 60_000).map(({ key, at, s }) => ({ key, at, value: { u: 'u0', x: s } }))
+          : written
         return model(input).map((item) => {
-          const valid = all.filter(({ key, timestamp }) => key === item.key && timestamp <= item.at)
-          const latest = valid.reduce<Arrival | null>(
-            (a, b) => (a === null || b.timestamp >= a.timestamp ? b : a),
-            null,
-          )
-          return { ...item, value: merge(item.value, (latest?.value ?? null) as Value | null) }
+          const valid = all.findLast(({ key, at }) => key === item.key && at <= item.at)
+          return { ...item, value: merge(item.value, valid?.value ?? null) }
         })
       },
     }

@@ -1,12 +1,13 @@
 import { expect, inject, it } from 'vitest'
 import { startCluster } from '../run/workers.ts'
-import { caseOf, faultsOf } from './cases.ts'
+import { caseOf, faultsOf, timeCase } from './cases.ts'
+import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
 import { incompleteWindows } from './repeats.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
-/** The search has found a fault with each of these. */
+/** The search has found a fault with each of these, and with the seeds that the other tests list. */
 const FOUND = [1_049_687_441, 446_078_067, 307_131_033]
 
 it(`the results of random programs do not depend on when they run (MILLRACE_SEED=${FIRST})`, () => {
@@ -16,8 +17,20 @@ it(`the results of random programs do not depend on when they run (MILLRACE_SEED
   }
 })
 
+it(`record timestamps, backfills and compatible changes affect no result (MILLRACE_SEED=${FIRST})`, () => {
+  for (const seed of [16, 22, 124, ...SEEDS]) {
+    const one = timeCase(seed)
+    expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
+  }
+})
+
+it(`a final result is final and complete, whatever arrives or changes (MILLRACE_SEED=${FIRST})`, () => {
+  for (const seed of [39, 109, 209, 339, ...SEEDS])
+    expect({ seed, faults: disorderFaults(seed) }).toMatchObject({ faults: [] })
+})
+
 it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of SEEDS) {
+  for (const seed of [1344, ...SEEDS]) {
     const one = caseOf(seed, { fails: true })
     expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
   }

@@ -2,7 +2,8 @@
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { createTestCluster } from '@millrace/testing'
-import { caseOf, faultsOf, shrunk } from './cases.ts'
+import { caseOf, faultsOf, shrunk, timeCase } from './cases.ts'
+import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
 import { incompleteWindows } from './repeats.ts'
 
@@ -22,13 +23,18 @@ function report(seed: number, what: string, lines: readonly string[]): never {
 
 let seed = first
 do {
-  for (const fails of [false, true]) {
-    const one = caseOf(seed, { fails })
+  const cases = {
+    '': caseOf(seed),
+    ', with failures': caseOf(seed, { fails: true }),
+    ', with new versions': timeCase(seed),
+  }
+  for (const [kind, one] of Object.entries(cases)) {
     if (faultsOf(one, seed).length === 0) continue
     const least = shrunk(one, seed)
-    report(seed, `${fails ? ', with failures' : ''}: ${least.program.text}`, [
+    report(seed, `${kind}: ${least.program.text}`, [
       ...least.arrivals.map(({ at, ...arrival }) => `${new Date(at).toISOString()} ${JSON.stringify(arrival)}`),
       ...least.disturbances.map((disturbance) => JSON.stringify(disturbance)),
+      ...(least.deployments ?? []).map(({ at }) => `${new Date(at).toISOString()} a new version`),
       ...faultsOf(least, seed),
     ])
   }
@@ -39,6 +45,8 @@ do {
     await cluster[Symbol.asyncDispose]()
     if (faults.length > 0) report(seed, ', on a cluster:', faults)
   }
+  const disorder = disorderFaults(seed)
+  if (disorder.length > 0) report(seed, ', with records out of order:', disorder)
   const incomplete = incompleteWindows(seed)
   if (incomplete.length > 0) report(seed, ', atLeastOnce:', incomplete)
   seed++

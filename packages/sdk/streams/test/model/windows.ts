@@ -5,6 +5,7 @@ import type { Random } from './random.ts'
 /** A kind of window, and what it makes of records. */
 export interface WindowChoice {
   readonly text: string
+  readonly sizeMs: number
   readonly options: WindowOptions
   readonly frames: (items: readonly Item[]) => Frame[]
 }
@@ -15,12 +16,14 @@ export function randomWindow(random: Random, late: number): WindowChoice {
   if (kind === 'session')
     return {
       text: `session ${size / 1000}s`,
+      sizeMs: size,
       options: { session: size, late },
       frames: (items) => sessions(items, size),
     }
   if (kind === 'sliding') {
     return {
       text: `sliding ${size / 1000}s`,
+      sizeMs: size,
       options: { sliding: size, late },
       frames: (items) =>
         [...grouped(items, ({ key }) => key)].flatMap(([key, own]) => {
@@ -35,6 +38,7 @@ export function randomWindow(random: Random, late: number): WindowChoice {
   const every = kind === 'hopping' ? size / 3 : size
   return {
     text: `${kind} ${size / 1000}s`,
+    sizeMs: size,
     options: kind === 'hopping' ? { hopping: size, every, late } : { tumbling: size, late },
     frames: (items) => {
       const placed = items.flatMap((item) => {

@@ -1,7 +1,8 @@
 // A cluster and its workers in memory, on a clock of its own. It runs the real `Task` of each partition as `run/task-loop.ts` does: records become visible
 // with a commit, a task that was stopped finds what came meanwhile, and begins with what it has committed.
-import type { ConsumedRecord } from '@millrace/client'
+import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { json, partitionOfKey, text } from '@millrace/client'
+import { type Duration, durationMs } from '../../src/duration.ts'
 import { changelogOf, type Part, type Topology, writersOf } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
 import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
@@ -21,7 +22,22 @@ export interface Arrival {
   readonly topic: string
   readonly key: string | null
   readonly value: unknown
+  /** The event time. */
   readonly timestamp: number
+  /** The timestamp of the record, if it is not the event time. `eventTime` reads that from a header. */
+  readonly recordTimestamp?: number
+}
+
+export function eventTime(_: unknown, headers: readonly RecordHeader[]): number {
+  return Number(text.decode(headers[0]?.value as Uint8Array))
+}
+
+/** At the time `at`, all workers stop, and another version of the program takes over their state and offsets. */
+export interface Deployment {
+  readonly at: number
+  readonly topology: Topology
+  /** The partition count of the input topics from then on. Default: `PARTITIONS`. */
+  readonly inputPartitions?: number
 }
 
 export interface Disturbance {
@@ -51,9 +67,11 @@ interface Running {
   busyUntil: number
 }
 
+type Written = ConsumedRecord & { readonly writtenAt: number }
+
 export interface Outcome {
   /** The records of the topic `out`. */
-  readonly out: readonly ConsumedRecord[]
+  readonly out: readonly Written[]
   /** The errors of steps, and of commits that would stop a worker. */
   readonly failed: readonly string[]
 }
@@ -62,6 +80,7 @@ export interface Run {
   readonly topology: Topology
   readonly arrivals: readonly Arrival[]
   readonly disturbances: readonly Disturbance[]
+  readonly deployments?: readonly Deployment[]
   /** The first and last time of the clock. */
   readonly from: number
   readonly to: number
@@ -78,38 +97,74 @@ const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin
 export class World {
   private readonly run: Run
   private now: number
-  private readonly logs = new Map<string, ConsumedRecord[][]>()
-  private readonly tasks: Running[]
+  private readonly logs = new Map<string, Written[][]>()
+  private tasks: Running[] = []
+  private deployed: Deployment
+  /** The tasks of earlier versions, the latest first. */
+  private readonly former: Running[] = []
+  private readonly lates: Record<string, number[]> = {}
   private readonly failed: string[] = []
 
   constructor(run: Run) {
     this.run = run
     this.now = run.from
-    this.tasks = run.topology.parts.flatMap((part) =>
-      Array.from({ length: PARTITIONS }, (_, partition): Running => {
-        const offsets = Object.fromEntries(part.sources.map(({ topic }) => [topic, 0]))
-        return {
-          part,
-          partition,
-          worker: (part.id + partition) % 2,
-          database: new Map(),
-          offsets,
-          committedOffsets: { ...offsets },
-          times: {},
-          before: { offsets: { ...offsets }, times: {} },
-          undo: () => undefined,
-          task: null,
-          isNew: true,
-          sent: [],
-          busyUntil: 0,
-        }
-      }),
+    this.deployed = { at: run.from, topology: run.topology }
+    this.deploy(this.deployed)
+  }
+
+  private deploy(deployment: Deployment): void {
+    for (const running of this.tasks) if (running.task !== null) this.commit(running, running.task)
+    this.former.unshift(...this.tasks)
+    this.deployed = deployment
+    const { parts } = deployment.topology
+    for (const { name, settings } of parts.flatMap(({ steps }) => steps))
+      if ('late' in settings)
+        this.lates[name] = [...new Set([...(this.lates[name] ?? []), durationMs(settings['late'] as Duration, 'late')])]
+    this.tasks = parts.flatMap((part) => this.taskNumbers(part).map((partition) => this.assign(part, partition)))
+  }
+
+  /** State belongs to its store, and an offset and its watermarks to their topic, whichever sub-topology had them. */
+  private assign(part: Part, partition: number): Running {
+    const former = this.former.filter((one) => one.partition === partition)
+    const reader = (topic: string): Running | undefined => former.find(({ offsets }) => topic in offsets)
+    const offsets = Object.fromEntries(
+      part.sources.map(({ topic }) => [topic, reader(topic)?.committedOffsets[topic] ?? 0]),
     )
+    const times = Object.fromEntries(
+      part.sources.flatMap(({ name, topic }) =>
+        Object.entries(reader(topic)?.times ?? {}).filter(([source]) => source === name),
+      ),
+    )
+    return {
+      part,
+      partition,
+      worker: (part.id + partition) % 2,
+      database: new Map(former.flatMap(({ database }) => [...database])),
+      offsets,
+      committedOffsets: { ...offsets },
+      times,
+      before: { offsets: { ...offsets }, times },
+      undo: () => undefined,
+      task: null,
+      isNew: true,
+      sent: [],
+      busyUntil: 0,
+    }
+  }
+
+  private partitions(topic: string): number {
+    return topic.endsWith('-repartition') ? PARTITIONS : (this.deployed.inputPartitions ?? PARTITIONS)
+  }
+
+  private taskNumbers({ sources }: Part): number[] {
+    return Array.from({ length: Math.max(...sources.map(({ topic }) => this.partitions(topic))) }, (_, at) => at)
   }
 
   live(): Outcome {
     const { arrivals, disturbances, to, idleMs, random } = this.run
-    const edges = disturbances.flatMap(({ from, to: end }) => [from, end]).sort((a, b) => a - b)
+    const deployments = [...(this.run.deployments ?? [])]
+    const edges = [...disturbances.flatMap(({ from, to: end }) => [from, end]), ...deployments.map(({ at }) => at)]
+    edges.sort((a, b) => a - b)
     let arrived = 0
     let active = this.now
     let rounds = 0
@@ -120,9 +175,10 @@ export class World {
           topic: next.topic,
           key: next.key === null ? null : text.encode(next.key),
           value: next.value === null ? null : json().encode(next.value),
-          headers: [],
-          timestamp: next.timestamp,
+          headers: [{ key: 'at', value: text.encode(`${next.timestamp}`) }],
+          timestamp: next.recordTimestamp ?? next.timestamp,
         })
+      while ((deployments[0]?.at ?? Infinity) <= this.now) this.deploy(deployments.shift() as Deployment)
       this.applyDisturbances()
       let isBusy = false
       for (const running of random.shuffled(this.tasks)) if (this.turn(running)) isBusy = true
@@ -190,7 +246,7 @@ export class World {
     )
     let processed = 0
     for (let left = isSlow ? 1 : this.run.random.int(1, 40); left > 0; left--) {
-      const [first] = this.heads(running).sort((a, b) => a.timestamp - b.timestamp)
+      const first = task.first(this.heads(running))
       if (first === undefined) break
       running.offsets[first.topic] = first.offset + 1
       task.process(first)
@@ -269,7 +325,8 @@ export class World {
 
   private start(running: Running): Task {
     const { part, partition, database, times } = running
-    const { topology, idleMs, mayRepeat = false, limits } = this.run
+    const { topology } = this.deployed
+    const { idleMs, mayRepeat = false, limits } = this.run
     return new Task({
       application: topology.name,
       part,
@@ -289,12 +346,13 @@ export class World {
       idleMs,
       commitMs: COMMIT_MS,
       mayRepeat,
+      lates: this.lates,
       cachedEntries: 10_000,
       writers: Object.fromEntries(
         part.sources.map(({ topic }) => [
           topic,
-          writersOf(topology, topic).flatMap(({ id }) =>
-            Array.from({ length: PARTITIONS }, (_, number) => `${id}_${number}`),
+          writersOf(topology, topic).flatMap((writer) =>
+            this.taskNumbers(writer).map((number) => `${writer.id}_${number}`),
           ),
         ]),
       ),
@@ -303,12 +361,13 @@ export class World {
   }
 
   private append(record: OutputRecord): void {
-    const partition = record.partition ?? (record.key === null ? 0 : partitionOfKey(record.key, PARTITIONS))
-    const log = this.log(record.topic)[partition] as ConsumedRecord[]
-    log.push({ ...record, partition, offset: log.length })
+    const partition =
+      record.partition ?? (record.key === null ? 0 : partitionOfKey(record.key, this.partitions(record.topic)))
+    const log = (this.log(record.topic)[partition] ??= [])
+    log.push({ ...record, partition, offset: log.length, writtenAt: this.now })
   }
 
-  private log(topic: string): ConsumedRecord[][] {
+  private log(topic: string): Written[][] {
     let log = this.logs.get(topic)
     if (log === undefined) this.logs.set(topic, (log = Array.from({ length: PARTITIONS }, () => [])))
     return log

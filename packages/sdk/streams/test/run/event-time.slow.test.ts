@@ -79,6 +79,25 @@ it('an as-of join finds a price that is older than the order, also behind keyBy'
   expect(await cluster.records('out', { count: 1, timeoutMs: 60_000 })).toMatchObject([{ value: '2' }])
 })
 
+it('a backlog is read by event time, after the tables that were written before it', async () => {
+  const writtenAt = Date.now() - 60_000
+  const written = (ms: number, ...values: readonly number[]) => ({
+    records: values.map((value) => ({ key: 'tea', value: `${value}`, timestamp: writtenAt + ms })),
+  })
+  const topics = { taxes: written(0, 7), orders: written(1000, 20, 40), prices: written(2000, 10, 30) }
+  await using cluster = await startCluster({ topics })
+  const app = streams('shop')
+  const read = (topic: string) =>
+    app.stream(topic, { value: json<number>(), at: (time) => time }) as Stream<string, number>
+  read('orders')
+    .asOf('with-price', read('prices'), { keep: '1d', kind: 'left' }, (_, price) => ({ price }))
+    .join('with-tax', app.table('taxes', { value: json<number>() }), { kind: 'left' }, ({ price }, tax) => [price, tax])
+    .to('out')
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const results = await cluster.records('out', { count: 2, timeoutMs: 60_000 })
+  expect(results).toMatchObject([{ value: '[10,7]' }, { value: '[30,7]' }])
+})
+
 it('in a backlog behind keyBy, a timer fires before the next record of its key', async () => {
   const start = Date.UTC(2026, 0, 1)
   const records = [0, 10_000, 600_000, 605_000, 1_200_000].map((ms, at) => ({

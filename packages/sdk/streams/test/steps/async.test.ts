@@ -1,3 +1,4 @@
+import { queryObjects } from 'node:v8'
 import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
@@ -169,4 +170,18 @@ it('a model that takes one call at a time gets no more after a batch has failed'
   await driver.settled()
   expect(driver.topic('out').read()).toHaveLength(15)
   expect(most.calls).toBe(1)
+})
+
+it('a timeout keeps no record after its call has completed', async () => {
+  class Order {
+    readonly total = 1
+  }
+  const app = streams('scores')
+  const orders = app.stream('in', { value: json<number>() }).map(() => new Order())
+  orders.mapAsync(({ total }) => Promise.resolve(total), { timeout: '10m' }).to('out')
+  const driver = testDriver(app)
+  for (let value = 0; value < 100; value++) driver.topic('in').send({ value })
+  await driver.settled()
+  expect(queryObjects(Order, { format: 'count' })).toBeLessThan(20)
+  expect(driver.topic('out').read()).toHaveLength(100)
 })

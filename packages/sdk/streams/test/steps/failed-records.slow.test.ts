@@ -194,8 +194,8 @@ it('a timer or an expiry that fails is no error of the record that comes after i
   const driver = testDriver(app, { onError: (error) => failed.push(error) })
   for (const ms of [-9000, -1000]) driver.topic('in').send({ key: 'a', value: 1, timestamp: driver.now + ms })
   expect(failed).toMatchObject([
-    { step: 'alarm', input: null },
     { step: 'map 1', input: null },
+    { step: 'alarm', input: null },
   ])
 })
 

@@ -25,12 +25,14 @@ it('a missing value does not count in a sum, and what is no number is an error o
   ])
 })
 
-it('a promise is an error of its record in every function that returns a value', () => {
+it('a promise is an error of its record in every synchronous function', () => {
   const later = Promise.reject(new Error('nobody waits for this')) as unknown
   const steps: Readonly<Record<string, (input: Stream<string, number>) => Stream<string, unknown>>> = {
     map: (input) => input.map(() => later),
     filter: (input) => input.filter(() => later as boolean),
     flatMap: (input) => input.flatMap(() => [later]),
+    list: (input) => input.flatMap(() => later as unknown[]),
+    peek: (input) => input.peek(() => later),
     keyBy: (input) => input.keyBy(() => later as string),
     branch: (input) => input.branch({ some: () => later as boolean }).some,
     join: (input) => input.join('joined', input, { within: '1s' }, () => later),

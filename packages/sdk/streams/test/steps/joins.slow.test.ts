@@ -254,8 +254,9 @@ it('a join forgets records that can have no partner any more', () => {
   })
   for (const size of sizes.flat()) expect(size).toBeLessThan(12)
   driver.advance('2d')
-  for (const store of ['joined-left', 'joined-right', 'joined-timers'])
-    expect(driver.store(store).entries()).toEqual([])
+  driver.topic('left').send({ key: null, value: Buffer.from('x') })
+  for (const store of ['joined-left', 'joined-right']) expect(driver.store(store).entries()).toEqual([])
+  expect(driver.store('joined-timers').entries()).toMatchObject([{ key: { key: 'watermark' } }])
 })
 
 it('an as-of join forgets a deleted key when nobody may ask for it any more', () => {

@@ -177,7 +177,7 @@ it.each([true, false])('state that lives a day is gone after five, with another 
     .to('before')
   const driver = testDriver(app)
   const send = (key: string, day: number): void =>
-    driver.topic('visits').send({ key, value: day, timestamp: driver.now + day * 86_400_000 })
+    driver.topic('visits').send({ key, value: day, timestamp: driver.now + (day - 5) * 86_400_000 })
   send('ada', 0)
   if (hasOther) send('bob', 3)
   send('ada', 5)
@@ -208,4 +208,17 @@ it('a timer that is moved with each record is stored once', () => {
   driver.restart()
   driver.advance('2d')
   expect(driver.topic('silent').readValues()).toEqual(['door'])
+})
+
+it('a record that is a year ahead neither expires its key nor keeps it alive', () => {
+  const app = streams('visits')
+  app.stream('in', { value: json<number>() }).aggregate('counts', { n: count() }, { ttl: '30d' }).to('out')
+  const driver = testDriver(app)
+  for (const days of [0, 365])
+    driver.topic('in').send({ key: 'a', value: 1, timestamp: driver.now + days * 86_400_000 })
+  driver.advance('29d')
+  expect(driver.topic('out').readValues()).toEqual([{ n: 1 }, { n: 2 }])
+  driver.advance('2d')
+  expect(driver.topic('out').readValues()).toEqual([null])
+  expect(driver.store('counts-expiry-times').entries()).toEqual([])
 })

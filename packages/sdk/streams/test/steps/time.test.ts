@@ -193,7 +193,7 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
     input.window(CLOSING[kind]).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
     const driver = testDriver(app)
     send(driver, 0)
-    driver.advance('5m')
+    driver.advance('5d')
     const closed = counts(driver)
     expect(closed.length).toBeGreaterThan(0)
     driver.restart()
@@ -201,11 +201,13 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
     driver.advance('1h')
     expect(counts(driver)).toEqual([])
     expect(driver.counters('counts')).toEqual({ late: 1 })
-    // Nothing else is late, and nothing is left.
+    // Nothing else is late, and nothing is left once the watermark has passed.
     driver.topic('in').send({ key: 'b', value: 1, timestamp: START })
     driver.advance('2d')
     expect(counts(driver)).toEqual(closed)
-    for (const store of ['counts', 'counts-timers']) expect(driver.store(store).entries()).toEqual([])
+    driver.topic('in').send({ key: null, value: 1 })
+    expect(driver.store('counts').entries()).toEqual([])
+    expect(driver.store('counts-timers').entries()).toMatchObject([{ key: { key: 'watermark' } }])
   },
 )
 
@@ -292,4 +294,36 @@ it('keeps event times before 1970 behind keyBy', () => {
   const out = driver.topic<Count>('out').read()
   expect(out.map(({ value }) => value?.start)).toEqual([Date.UTC(1950, 5, 1), Date.UTC(1960, 5, 1)])
   expect(out.map((record) => record.headers)).toEqual([headers, headers])
+})
+
+it('an out-of-order record counts only in the sliding windows that are open', () => {
+  const app = streams('logins')
+  const input = app.stream('in', { value: json<number>() })
+  input.window({ sliding: '10s' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  const driver = testDriver(app, { now: START + MINUTE })
+  for (const time of [0, 11_000]) send(driver, time)
+  expect(counts(driver)).toEqual([1])
+  send(driver, 5000)
+  expect(counts(driver)).toEqual([])
+  driver.advance('1m')
+  expect(counts(driver)).toEqual([2, 1])
+})
+
+it('a busy input waits for the results that an idle one delays for hours', () => {
+  const app = streams('chain')
+  const read = (topic: string) => app.stream(topic, { value: json<number>() }) as Stream<string, number>
+  const delayed = read('in')
+    .window({ tumbling: '1m', late: '5h' })
+    .aggregate('first', { n: count() }, { emit: 'onClose' })
+  const both = delayed
+    .map(({ n }) => n)
+    .repartition('delayed')
+    .merge(read('busy'))
+  both.window({ tumbling: '1m' }).aggregate('second', { n: count() }, { emit: 'onClose' }).to('out')
+  const driver = testDriver(app)
+  send(driver, 0)
+  driver.advance('10m')
+  send(driver, 10 * MINUTE, 'busy')
+  driver.advance('6h')
+  expect(counts(driver)).toEqual([1, 1])
 })

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { json, text } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, sum } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import type { StoredValue } from '../../src/task/store.ts'
 import type { Lates, OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
@@ -57,9 +57,9 @@ class Worker {
     return this.task
   }
 
-  /** Deletes the entries of a store. */
-  clear(store: string): void {
-    for (const key of this.database.keys()) if (key.startsWith(`${store} `)) this.database.delete(key)
+  /** Deletes the entries of a store whose keys have this prefix. */
+  clear(store: string, prefix = ''): void {
+    for (const key of this.database.keys()) if (key.startsWith(`${store} ${prefix}`)) this.database.delete(key)
   }
 
   process(key: string, value: unknown, timestamp = 0, topic = 'in'): void {
@@ -244,6 +244,47 @@ it.each(Object.entries(STEPS_THAT_WAIT))(
     expect(closed.length).toBeGreaterThan(0)
   },
 )
+
+describe.each(['tumbling', 'session', 'sliding'])('%s: a final result stays final', (kind) => {
+  const version = (late: Duration, topics = ['in']): App => {
+    const app = streams('versions')
+    STEPS_THAT_WAIT[kind]?.(app.stream(topics, { value: json<number>() }) as Stream<string, number>, late).to('out')
+    return app
+  }
+  const changes: Record<string, (worker: Worker) => void> = {
+    'with a longer `late`': (worker) => worker.start(version('1m'), { step: [0, 60_000] }),
+    'with another input': (worker) => worker.start(version(0, ['more', 'in'])),
+  }
+  if (kind !== 'session')
+    changes['with a longer `late`, in the state of an earlier release'] = (worker) => {
+      worker.clear('step-timers', 'watermark')
+      worker.start(version('1m'), { step: [0, 60_000] })
+    }
+  it.each(Object.entries(changes))('%s', (_, change) => {
+    const worker = new Worker(version(0))
+    for (const time of [100_000, 110_000]) worker.process('ada', 1, time)
+    expect(worker.results).toHaveLength(1)
+    worker.commit()
+    change(worker)
+    worker.process('ada', 1, 100_000)
+    expect(worker.task.counters()['step']).toEqual({ late: 1 })
+  })
+})
+
+it.each([{}, { ttl: '1h' }] as const)('a new `ttl` applies to a key from its next record on: %o before', (before) => {
+  const version = (options: { readonly ttl?: Duration }): App => {
+    const app = streams('visits')
+    app.stream('in', { value: json<number>() }).aggregate('counts', { n: count() }, options).to('out')
+    return app
+  }
+  const worker = new Worker(version(before))
+  worker.process('ada', 1, 0)
+  worker.commit()
+  worker.start(version({ ttl: '1m' }))
+  worker.process('ada', 1, 1000)
+  worker.process('bob', 1, 62_000)
+  expect(worker.results).toEqual([{ n: 1 }, { n: 2 }, { n: 1 }, null])
+})
 
 it('refuses to commit while a row is in an asynchronous step', async () => {
   const app = streams('calls')

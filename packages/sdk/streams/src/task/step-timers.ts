@@ -1,0 +1,128 @@
+import type { StepNode } from '../graph/node.ts'
+import { timerRow } from '../row.ts'
+import { restoredTime, type StepWatermark } from './event-time.ts'
+import type { PartKey } from './keys.ts'
+import type { Part } from './lists.ts'
+import type { OnTimer, StepContext, Timers } from './step-context.ts'
+import type { Store } from './store.ts'
+import type { TaskOptions } from './task-options.ts'
+import { type TimerClock, TimerQueue } from './timers.ts'
+
+type TimerStore = Store<PartKey<string>, Part<unknown>>
+
+/** The entry of a step's first timer store that holds its watermark. Earlier releases ignore it. */
+const WATERMARK: PartKey<string> = { key: 'watermark', start: 0, part: 0 }
+
+export interface StepTimersDeps {
+  readonly watermark: StepWatermark
+  readonly context: Pick<StepContext, 'store' | 'storedKeys' | 'keyId' | 'failed' | 'lates'>
+  readonly options: Pick<TaskOptions, 'host' | 'now' | 'mayRepeat'>
+}
+
+/** Fires the timers of a step as its watermark advances, and stores the watermark with them. */
+export class StepTimers {
+  readonly watermark: StepWatermark
+  private readonly node: StepNode
+  private readonly deps: StepTimersDeps
+  private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
+  /** Stored timers include a grace period. It is the longest that the step has had, so that none fires too late after a change. */
+  private readonly shiftMs: number
+  private store: TimerStore | null = null
+  /** The watermark of the last commit that has begun, and of the last one that is complete. */
+  private committing = -Infinity
+  private committed = -Infinity
+
+  constructor(node: StepNode, deps: StepTimersDeps) {
+    this.node = node
+    this.deps = deps
+    this.watermark = deps.watermark
+    this.shiftMs = Math.max(...deps.context.lates)
+  }
+
+  get isUsed(): boolean {
+    return this.store !== null
+  }
+
+  /** As `safeWatermark` of `StepContext`. */
+  get safeWatermark(): number {
+    return this.deps.options.mayRepeat === true ? this.committed : this.watermark.closed
+  }
+
+  /** Whether a timer was set for an event time that has passed, or has waited for a pause. */
+  get isDue(): boolean {
+    return this.next('event') <= this.watermark.due || this.next('records') <= this.safeWatermark
+  }
+
+  create(name: string, onTimer: OnTimer, clock: TimerClock = 'event'): Timers {
+    const { shiftMs } = this
+    const { context, options } = this.deps
+    const lists = context.storedKeys<PartKey<string>>(name).filter(({ part }) => part === 0)
+    if (this.store === null) this.restore(context.store(name), lists)
+    const queue = new TimerQueue(clock, {
+      store: context.store(name),
+      buckets: lists.filter(({ key }) => key === clock).map(({ start }) => start),
+      mustPause: () => options.host.mustPause?.() === true,
+      keyId: context.keyId,
+      onTimer: (time, key, mark) => {
+        try {
+          onTimer(time - shiftMs, key, mark)
+        } catch (error) {
+          context.failed(error, timerRow(key, time))
+        }
+      },
+    })
+    this.queues[clock].push(queue)
+    return {
+      set: (time, key, mark) => queue.set(time + shiftMs, key, mark),
+      forget: (time, key) => queue.forget(time + shiftMs, key),
+    }
+  }
+
+  /** When the next timer may be due, or Infinity. */
+  next(clock: TimerClock): number {
+    let next = Infinity
+    for (const queue of this.queues[clock]) if (queue.next < next) next = queue.next
+    return next - this.shiftMs
+  }
+
+  /** Emits the results that are due, and only then deletes state. Returns the time of the next event-time timer. */
+  fireDue(): number {
+    const { due } = this.watermark
+    this.fire('event', due)
+    if (this.next('event') > due) this.fire('records', this.safeWatermark)
+    return this.next('event')
+  }
+
+  fire(clock: TimerClock, time: number): void {
+    const until = time + this.shiftMs
+    for (const queue of this.queues[clock]) {
+      if (queue.next <= until && this.deps.options.host.holdsTimers?.() !== true) queue.fire(until)
+      // After a pause, a TTL must not delete the state that the remaining timers need.
+      if (queue.next <= until) return
+    }
+  }
+
+  /** Stores the watermark up to which state has been deleted, in the same commit as the deletions. */
+  commit(): void {
+    const time = this.safeWatermark
+    this.committing = this.watermark.closed
+    if (time > -Infinity && time !== this.store?.get(WATERMARK)?.items[0]?.time)
+      this.store?.set(WATERMARK, { items: [{ time, value: null, mark: 0 }], last: 0 }, time)
+  }
+
+  /** The commit is complete. */
+  written(): void {
+    this.committed = this.committing
+  }
+
+  private restore(store: TimerStore, lists: readonly PartKey<string>[]): void {
+    this.store = store
+    const stored = store.get(WATERMARK)?.items[0]?.time
+    this.committed = restoredTime(stored, this.deps.options.now)
+    this.watermark.close(this.committed)
+    if (stored !== undefined || lists.length === 0 || 'session' in this.node.settings) return
+    // An earlier release has written this state. Except in sessions, its last timer tells with which grace period it has closed windows.
+    const last = store.get(lists.reduce((a, b) => (a.start > b.start ? a : b)))?.items.at(-1)
+    this.watermark.close(this.watermark.reached - (this.deps.context.lates[last?.mark ?? 0] ?? Infinity))
+  }
+}

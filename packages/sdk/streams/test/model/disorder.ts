@@ -1,0 +1,216 @@
+// Records that are late or far ahead, and versions that change what a step does. Which late records count depends on when a task runs, so plain code
+// cannot compute the results. They are checked for the properties of docs/internals/streams-time.md instead.
+import { json } from '@millrace/client'
+import { collect, type Stream, streams, type WindowOptions } from '@millrace/streams'
+import { HOUR, START, without } from './cases.ts'
+import { Random } from './random.ts'
+import { randomWindow } from './windows.ts'
+import { type Arrival, type Deployment, type Disturbance, eventTime, PARTITIONS, World } from './world.ts'
+
+const MINUTE = 60_000
+const DAY = 24 * HOUR
+const TTLS = [20 * MINUTE, 6 * HOUR] as const
+
+/** What a deployment can change. */
+interface Version {
+  readonly at: number
+  readonly topics: readonly string[]
+  readonly late: number
+  readonly emit: 'onClose' | 'onChange'
+  readonly ttl: number | null
+  readonly inputPartitions: number
+}
+
+interface Scenario {
+  readonly window: WindowOptions
+  readonly isRekeyed: boolean
+  readonly versions: readonly [Version, ...Version[]]
+  /** The value of a record is its index. */
+  readonly arrivals: readonly Arrival[]
+  readonly restarts: readonly Disturbance[]
+  /** The records that nothing may drop: they arrive at their event time, before any record with a later plausible one, in a topic that all versions read. */
+  readonly punctual: readonly number[]
+}
+
+/** A result of the window, or of the aggregate with a TTL, where `ids` is empty for a deletion. */
+interface Result {
+  readonly step: 'onClose' | 'onChange' | 'ttl'
+  readonly key: string
+  readonly start: number
+  readonly end: number
+  readonly ids: readonly number[]
+  readonly writtenAt: number
+}
+
+/** Most gaps and delays are about as long as the window, so that records fall on both sides of its bounds. */
+function randomArrivals(random: Random, sizeMs: number): Arrival[] {
+  const disorder = random.pick([0, 0.15, 0.4])
+  const offsets = [
+    -sizeMs,
+    -sizeMs,
+    -3 * sizeMs,
+    -3 * sizeMs,
+    -4 * HOUR,
+    -40 * HOUR,
+    ...(random.chance(0.3) ? [HOUR] : []),
+  ]
+  let at = START + MINUTE
+  return Array.from({ length: random.int(10, 50) }, (_, value): Arrival => {
+    at += random.int(1000, random.chance(0.95) ? random.pick([15_000, sizeMs / 2]) : random.pick([2 * HOUR, 40 * HOUR]))
+    const offset = random.chance(0.2)
+      ? random.pick([365, -365]) * DAY
+      : Math.round(random.next() * random.pick(offsets))
+    const timestamp = random.chance(disorder) ? at + offset : at
+    const [topic, key] = [random.pick(['in', 'in', 'in', 'more']), random.pick(['a', 'b', 'c', 'u0'])]
+    return { at, topic, key, value, timestamp, recordTimestamp: at }
+  })
+}
+
+function nextVersion(random: Random, before: Version, { isRekeyed }: Pick<Scenario, 'isRekeyed'>): Version {
+  const changes: Partial<Version>[] = [
+    { late: random.pick([0, 0, MINUTE, HOUR, 5 * HOUR]) },
+    { emit: before.emit === 'onClose' && random.chance(0.5) ? 'onChange' : 'onClose' },
+    { ttl: random.pick(TTLS) },
+    { topics: random.pick([['in'], ['in', 'more'], ['more', 'in'], ...(isRekeyed ? [['more']] : [])]) },
+    isRekeyed ? { inputPartitions: before.inputPartitions + 1 } : {},
+  ]
+  return changes
+    .filter((change) => random.chance('late' in change ? 0.6 : 0.25))
+    .reduce<Version>((all, change) => ({ ...all, ...change }), before)
+}
+
+export function disorderScenario(seed: number): Scenario {
+  const random = new Random(seed + 0.25)
+  const { options: window, sizeMs } = randomWindow(random, 0)
+  const arrivals = randomArrivals(random, sizeMs)
+  const isRekeyed = random.chance(0.5)
+  const plain: Version = { at: START, topics: ['in'], late: 0, emit: 'onClose', ttl: null, inputPartitions: PARTITIONS }
+  const versions: [Version, ...Version[]] = [nextVersion(random, plain, { isRekeyed: false })]
+  for (const { at } of arrivals.filter(() => random.chance(0.07)))
+    versions.push({ ...nextVersion(random, versions.at(-1) ?? plain, { isRekeyed }), at: at - 500 })
+  const restarts = arrivals
+    .filter(() => random.chance(0.12))
+    .map(({ at }): Disturbance => {
+      const to = at + random.int(1, random.pick([1000, MINUTE, HOUR]))
+      return { kind: random.pick(['stop', 'crash'] as const), worker: 'all', from: at - 100, to }
+    })
+  const punctual = arrivals.flatMap(({ at, timestamp, topic }, id) => {
+    const isOvertaken = highestTime(arrivals, at) > at
+    return timestamp === at && !isOvertaken && versions.every(({ topics }) => topics.includes(topic)) ? [id] : []
+  })
+  return { window, isRekeyed, versions, arrivals, restarts, punctual }
+}
+
+/** No watermark and no clock can be further at this time. */
+function highestTime(arrivals: readonly Arrival[], now: number): number {
+  const plausible = arrivals.filter(({ at, timestamp }) => at <= now && timestamp <= at + DAY)
+  return Math.max(now, ...plausible.map(({ timestamp }) => timestamp))
+}
+
+function deployment({ window, isRekeyed }: Scenario, version: Version): Deployment {
+  const { topics, late, emit, ttl } = version
+  const app = streams('disorder')
+  const source = app.stream(topics, { value: json<number>(), at: eventTime }) as Stream<string, number>
+  const input = isRekeyed ? source.repartition('keyed') : source
+  const ids = collect<number>()
+  const windows = input.window({ ...window, late }).aggregate('windows', { ids }, { emit })
+  windows.map((result) => ({ ...result, step: emit })).to('out')
+  const totals = input.aggregate('totals', { ids }, ttl === null ? {} : { ttl }).changes()
+  totals.map((result, { key }) => ({ step: 'ttl', key, ids: result?.ids ?? [] })).to('out')
+  return { ...version, topology: app.topology() }
+}
+
+export function run(scenario: Scenario, disturbances: readonly Disturbance[]): Result[] {
+  const { arrivals, versions } = scenario
+  const { out, failed } = new World({
+    topology: deployment(scenario, versions[0]).topology,
+    deployments: versions.slice(1).map((version) => deployment(scenario, version)),
+    arrivals,
+    disturbances,
+    from: START,
+    to: (arrivals.at(-1)?.at ?? START) + 4 * DAY,
+    idleMs: 10_000,
+    random: new Random(arrivals.length),
+  }).live()
+  if (failed.length > 0) throw new Error(failed.join('\n'))
+  const results = out.map(({ value, writtenAt }) => ({ ...json<Result>().decode(value as Uint8Array), writtenAt }))
+  return results.sort((a, b) => a.writtenAt - b.writtenAt)
+}
+
+function windowName({ key, start, end }: Result): string {
+  return `${key} ${start - START}..${end - START}`
+}
+
+function* windowFaults({ arrivals, punctual, window }: Scenario, results: readonly Result[]): Generator<string> {
+  const closed = new Set<string>()
+  const endsAfter = 'sliding' in window || 'session' in window ? 1 : 0
+  for (const result of results) {
+    const name = windowName(result)
+    if (closed.has(name)) yield `a result follows the final one: ${name}`
+    if (result.step !== 'onClose') continue
+    closed.add(name)
+    if (highestTime(arrivals, result.writtenAt) < result.end) yield `a window closes before its end: ${name}`
+    // A late record can extend an open session into one that has closed.
+    if ('session' in window) continue
+    for (const id of punctual) {
+      const { key, timestamp } = arrivals[id] as Arrival
+      const isInside = key === result.key && timestamp >= result.start && timestamp < result.end + endsAfter
+      if (isInside && !result.ids.includes(id)) yield `a final result lacks a punctual record: ${id} in ${name}`
+    }
+  }
+}
+
+/** With a change to `onChange`, the windows that are open have no result until their next record. */
+function* droppedRecords({ versions, punctual }: Scenario, results: readonly Result[]): Generator<string> {
+  if (versions.some(({ emit }, at) => emit === 'onChange' && versions[at - 1]?.emit === 'onClose')) return
+  for (const id of punctual)
+    if (!results.some(({ ids }) => ids.includes(id))) yield `a punctual record is in no window: ${id}`
+}
+
+function* expiryFaults({ arrivals, punctual, versions }: Scenario, results: readonly Result[]): Generator<string> {
+  const last = new Map<string, Result>()
+  for (const result of results) {
+    const updates = (last.get(result.key)?.ids ?? []).filter((id) => punctual.includes(id))
+    const updatedAt = Math.max(...updates.map((id) => (arrivals[id] as Arrival).at))
+    const ttl = versions.findLast(({ at }) => at <= result.writtenAt)?.ttl ?? Infinity
+    if (result.ids.length === 0 && highestTime(arrivals, result.writtenAt) < updatedAt + ttl)
+      yield `a key expires early: ${result.key} at ${result.writtenAt - START}`
+    last.set(result.key, result)
+  }
+  const addedAt = versions.find(({ ttl }) => ttl !== null)?.at ?? Infinity
+  for (const { key, ids, writtenAt } of last.values())
+    if (writtenAt > addedAt && punctual.includes(ids.at(-1) ?? -1)) yield `a key never expires: ${key}`
+}
+
+/** The final results as far as they do not depend on late records, which also move the bounds of sliding windows and sessions. */
+function comparable({ window, versions, arrivals, punctual }: Scenario, results: readonly Result[]): string[] {
+  const isRead = ({ topic }: Arrival): boolean => versions.some(({ topics }) => topics.includes(topic))
+  const hasFixedBounds =
+    'tumbling' in window || 'hopping' in window || punctual.length === arrivals.filter(isRead).length
+  if (!hasFixedBounds || versions.some(({ emit }) => emit === 'onChange')) return []
+  return results.flatMap((result) => {
+    const ids = punctual.filter((id) => result.ids.includes(id))
+    return result.step === 'onClose' && ids.length > 0 ? [`${windowName(result)} ${ids.join()}`] : []
+  })
+}
+
+/** The properties that the scenario of a seed violates; empty if there are none. */
+export function disorderFaults(seed: number): string[] {
+  const scenario = disorderScenario(seed)
+  const runs = { steady: run(scenario, []), restarted: run(scenario, scenario.restarts) }
+  const [steady, restarted] = [comparable(scenario, runs.steady), comparable(scenario, runs.restarted)]
+  return [
+    ...Object.entries(runs).flatMap(([how, results]) => {
+      const { windows = [], ttl = [] } = Object.groupBy(results, ({ step }) => (step === 'ttl' ? step : 'windows'))
+      const faults = [
+        ...windowFaults(scenario, windows),
+        ...droppedRecords(scenario, windows),
+        ...expiryFaults(scenario, ttl),
+      ]
+      return faults.map((fault) => `${how}: ${fault}`)
+    }),
+    ...[...without(steady, restarted), ...without(restarted, steady)].map(
+      (one) => `restarted: a result differs: ${one}`,
+    ),
+  ]
+}
