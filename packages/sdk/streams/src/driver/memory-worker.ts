@@ -1,5 +1,5 @@
 import { type ConsumedRecord, partitionOfKey } from '@millrace/client'
-import { type Part, type Topology, writersOf } from '../graph/topology.ts'
+import { type Part, type Topology, writerTasks } from '../graph/topology.ts'
 import { markerHeaders } from '../task/event-time.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { StoredValue } from '../task/store.ts'
@@ -137,12 +137,6 @@ export class MemoryWorker {
       send: (record) => this.append(record),
       failed,
     }
-    const writers = Object.fromEntries(
-      part.sources.map(({ topic }) => [
-        topic,
-        writersOf(topology, topic).flatMap(({ id }) => numbers(partitions).map((number) => `${id}_${number}`)),
-      ]),
-    )
     return new Task({
       application: topology.name,
       part,
@@ -154,7 +148,7 @@ export class MemoryWorker {
       cachedEntries,
       freezes: true,
       checksState: true,
-      writers,
+      writers: writerTasks(topology, part, () => partitions),
       times,
     })
   }

@@ -62,6 +62,12 @@ export function writersOf({ parts }: Topology, topic: string): Part[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
 
+/** For each topic that a sub-topology reads, the IDs of these tasks. */
+export function writerTasks(topology: Topology, part: Part, count: (writer: Part) => number): Record<string, string[]> {
+  const tasks = (writer: Part): string[] => Array.from({ length: count(writer) }, (_, at) => `${writer.id}_${at}`)
+  return Object.fromEntries(part.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
+}
+
 /** The groups of `copartitioned` in all sub-topologies. Topics that are joined with a common one belong together, too. */
 export function joinedTopics(parts: readonly Part[]): string[][] {
   let joined: string[][] = []

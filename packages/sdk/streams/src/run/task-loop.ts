@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
-import { changelogOf, type Part, type Topology, writersOf } from '../graph/topology.ts'
+import { changelogOf, type Part, type Topology, writerTasks } from '../graph/topology.ts'
 import { NO_HEADERS } from '../row.ts'
 import { markerHeaders } from '../task/event-time.ts'
 import { preparation } from '../task/source.ts'
@@ -116,7 +116,7 @@ export class TaskLoop implements Disposable {
       idleMs,
       commitMs: settings.commitMs,
       cachedEntries: CACHED_ENTRIES,
-      writers: writersOfInputs(parts),
+      writers: writerTasks(topology, part, (writer) => tasksOf(writer, parts.counts)),
       lates: parts.lates,
       checksState: written.checksState,
       times: progress.times,
@@ -387,16 +387,4 @@ function unanswered(rows: number): MillraceError {
     retriable: true,
     fix: 'They will be reprocessed. Set a `timeout` on `mapAsync` or `predict`.',
   })
-}
-
-/** For each topic that the sub-topology reads, the ids of the tasks that write markers to it. */
-function writersOfInputs({ topology, part, counts }: LoopParts): Record<string, string[]> {
-  return Object.fromEntries(
-    part.sources.map(({ topic }) => [
-      topic,
-      writersOf(topology, topic).flatMap((writer) =>
-        Array.from({ length: tasksOf(writer, counts) }, (_, partition) => `${writer.id}_${partition}`),
-      ),
-    ]),
-  )
 }
