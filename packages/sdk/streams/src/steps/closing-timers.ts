@@ -21,7 +21,7 @@ export function closingTimers(
   const longestMs = Math.max(...context.lates)
   const longest = context.lates.indexOf(longestMs)
   const close: OnTimer = (time, key, mark) => {
-    const end = time + longestMs - (context.lates[mark] ?? longestMs)
+    const end = time + (longestMs - (context.lates[mark] ?? longestMs))
     if (end > time) return ending.set(end, key, longest)
     const isPast = context.safeWatermark() >= end
     try {

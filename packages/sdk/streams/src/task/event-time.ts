@@ -1,5 +1,5 @@
 // The model of time, as docs/internals/streams-time.md describes it: the event time of a record, the watermark of a partition, the watermark of a step,
-// and the clock. This module is pure. The clock comes in as `now`.
+// and the clock. This module is pure.
 import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
@@ -7,9 +7,17 @@ const DAY_MS = 86_400_000
 /** How long an idle input may hold back the others for a pending result, beyond its known delay. A timer can be a month away. */
 const MAX_HOLD_MS = 2 * 3_600_000
 
+/** A reading of the clock. */
+export interface Clock {
+  /** For durations. It is monotonic, so that a correction of the system clock closes no window. */
+  readonly now: number
+  /** For comparisons with event times. It is ahead of `now` after such a correction, or after the machine was suspended. */
+  readonly realTime: number
+}
+
 /** A time that is more than a day ahead comes from a wrong clock. It advances no watermark, expires no state and waits for no timer. */
-export function isPlausible(time: number, now: number): boolean {
-  return time <= now + DAY_MS
+export function isPlausible(time: number, realTime: number): boolean {
+  return time <= realTime + DAY_MS
 }
 
 /** A stored watermark. One that is implausible was written by a worker with a wrong clock, and would make every record late. */
@@ -104,7 +112,7 @@ export class InputWatermark implements Watermark {
   /** When it becomes idle, unless a record arrives. */
   idleAt: number
   private readonly idleMs: number
-  /** How far the watermark was behind the clock when the last record arrived. It is never negative, so `clock` never runs ahead of real time. */
+  /** How far the watermark was behind the clock when the last record arrived. */
   private lagMs: number
   /** The lag before the start. Null once the records that existed then have been read. */
   private backlogLagMs: number | null
@@ -118,19 +126,19 @@ export class InputWatermark implements Watermark {
     this.lagMs = this.backlogLagMs = isEmpty ? 0 : Math.max(0, this.idleAt - idleMs - this.time)
   }
 
-  record(eventTime: number, writtenAt: number, now: number): void {
-    if (eventTime > this.time && isPlausible(eventTime, now)) this.time = eventTime
+  record(eventTime: number, writtenAt: number, { now, realTime }: Clock): void {
+    if (eventTime > this.time && isPlausible(eventTime, realTime)) this.time = eventTime
     this.idleAt = now + this.idleMs
-    this.lagMs = Math.max(0, now - this.time)
+    this.lagMs = now - this.time
     // The time that a recent record has waited for the task to start is not lag: windows that ended meanwhile close without further delay.
     if (this.backlogLagMs !== null && this.lagMs < DAY_MS)
       this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
   }
 
-  update(now: number, { hasUnread }: { readonly hasUnread: boolean }): void {
+  update({ now, realTime }: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.backlogLagMs = null
     this.isIdle = !hasUnread && now >= this.idleAt
-    this.clock = this.isIdle ? now - this.idleMs - this.lagMs : -Infinity
+    this.clock = this.isIdle ? Math.min(realTime, now - this.lagMs) - this.idleMs : -Infinity
   }
 
   snapshot(): ChannelTimes {
@@ -188,13 +196,13 @@ export class RepartitionWatermark implements Watermark {
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false })
   }
 
-  update(now: number, { hasUnread }: { readonly hasUnread: boolean }): void {
+  update({ now, realTime }: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.idleAt = Math.min(this.idleAt, now + this.idleMs)
     if (!hasUnread && now >= this.idleAt) this.awaitsWriters = false
     const all = minimum(
       Array.from(this.writers.values(), ({ time, idleFrom, next, isRestored }) => {
         const isIdle = idleFrom !== null && !(isRestored && this.awaitsWriters)
-        const clock = isIdle ? Math.min(now, time + now - idleFrom) : -Infinity
+        const clock = isIdle ? Math.min(realTime, time + now - idleFrom) : -Infinity
         return { time, isIdle, clock, next, delayMs: this.delayMs }
       }),
     )
@@ -270,11 +278,11 @@ export class StepWatermark implements Watermark {
   }
 
   /** Takes over what the inputs report. The step then fires its timers, and calls `publish`. */
-  advance(now: number): void {
+  advance({ realTime }: Clock): void {
     // This runs for every record, and most steps have one input.
     const only = this.inputs.length === 1 ? this.inputs[0] : undefined
     this.input = only?.isIdle === false ? only : minimum(this.inputs)
-    assert(this.input.clock <= now, 'the idle clock is ahead of real time')
+    assert(this.input.clock <= realTime, 'the idle clock is ahead of real time')
     this.highestInput = Math.max(this.highestInput, this.input.time)
     this.close(this.highestInput - this.timing.lateMs)
   }

@@ -19,7 +19,7 @@ export class Pending {
 
   /** When `advance` has something to do, or Infinity. */
   get next(): number {
-    return this.timeouts.values().reduce((next, { time }) => Math.min(next, time), Infinity)
+    return [...this.timeouts].reduce((next, { time }) => Math.min(next, time), Infinity)
   }
 
   get isFull(): boolean {

@@ -4,7 +4,7 @@ import type { SourceNode } from '../graph/node.ts'
 import type { Part } from '../graph/topology.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
-import { InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
+import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
@@ -34,9 +34,9 @@ export class Source {
   }
 
   /** `unread` has the topics with records that were not processed yet. */
-  advance(now: number, unread: readonly string[]): void {
+  advance(clock: Clock, unread: readonly string[]): void {
     this.partition.hasUnread = unread.includes(this.node.topic)
-    this.watermark.update(now, this.partition)
+    this.watermark.update(clock, this.partition)
   }
 
   /** The time by which a record is interleaved with other topics. One without a plausible event time comes first, so that it blocks nothing. */
@@ -55,7 +55,8 @@ export class Source {
   }
 
   /** Returns null for a marker, and for a tombstone that a stream skips. Throws what the formats throw. */
-  read(record: ConsumedRecord, now: number): Row | null {
+  read(record: ConsumedRecord, clock: Clock): Row | null {
+    const { now } = clock
     const { node, watermark, head } = this
     let row: Row | null = null
     if (watermark instanceof RepartitionWatermark) {
@@ -65,9 +66,9 @@ export class Source {
     } else {
       this.head = null
       row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
-      if (row !== null) watermark.record(row.timestamp, record.timestamp, now)
+      if (row !== null) watermark.record(row.timestamp, record.timestamp, clock)
     }
-    watermark.update(now, this.partition)
+    watermark.update(clock, this.partition)
     return row
   }
 }
@@ -173,13 +174,17 @@ export function preparation(sources: readonly SourceNode[]): ((record: ConsumedR
     ({ key, value }) => key.prepareDecode !== undefined || value.prepareDecode !== undefined,
   )
   if (loading.length === 0) return null
+  // A record is prepared again for as long as it waits for those of other topics.
+  const failed = new WeakSet<ConsumedRecord>()
   return async (record) => {
+    if (failed.has(record)) return
     for (const source of loading)
       if (source.topic === record.topic)
         try {
           await prepareRecord(source, record)
         } catch (error) {
           if (isEnvironmentError(error)) throw error
+          failed.add(record)
         }
   }
 }

@@ -5,6 +5,7 @@ import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import {
   type ChannelTimes,
+  type Clock,
   finite,
   isPlausible,
   type Marker,
@@ -56,8 +57,7 @@ export class Task {
   private readonly changes: Changes
   private readonly equalKey: StepContext['equalKey']
   private readonly keyId: StepContext['keyId']
-  /** A monotonic clock, for everything related to event time. */
-  private now: number
+  private clock: Clock
   /** The wall clock, for the application's wall-clock timers. */
   private wallClock: number
   /** The time up to which such timers fire. It is fixed while some are left, or timers that set further timers would starve the records. */
@@ -76,7 +76,7 @@ export class Task {
     this.host = host
     this.errors = new StepErrors((error) => host.failed(error))
     this.hasRun = Object.keys(options.times ?? {}).length > 0
-    this.now = options.now
+    this.clock = { now: options.now, realTime: options.now }
     this.wallClock = options.now
     this.stores = new Map(
       part.stores.map((spec) => {
@@ -99,7 +99,7 @@ export class Task {
 
   /** Which record to process next, given the next one of each topic that has any. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
-    return heads.length > 1 ? firstRecord(this.ordering, heads, this.now) : heads[0]
+    return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 
   /** Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further records. */
@@ -107,8 +107,8 @@ export class Task {
     const { errors } = this
     let hasMoved = this.isNew
     if (this.isNew) {
-      this.advance(this.now)
-      for (const source of this.sources) source.advance(this.now, [])
+      this.advance(this.clock.now)
+      for (const source of this.sources) source.advance(this.clock, [])
     }
     errors.call(() => {
       errors.within(record, () => {
@@ -125,11 +125,12 @@ export class Task {
    * on. `unread` has the topics with records that this task has not processed yet. The application's timers fire by `wallClock`, which can jump.
    */
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
-    this.now = Math.max(this.now, now)
+    const monotonic = Math.max(this.clock.now, now)
+    this.clock = { now: monotonic, realTime: Math.max(monotonic, wallClock) }
     this.wallClock = wallClock
-    for (const source of this.sources) source.advance(this.now, this.isNew ? [source.node.topic] : unread)
+    for (const source of this.sources) source.advance(this.clock, this.isNew ? [source.node.topic] : unread)
     this.isNew = false
-    this.pending.advance(this.now)
+    this.pending.advance(this.clock.now)
     if (!this.hasWallTimersLeft) this.wallTimers = wallClock
     this.errors.call(() => {
       this.moveTime()
@@ -142,9 +143,9 @@ export class Task {
   wakeAt(): number {
     return Math.min(
       this.pending.next,
-      ...this.sources.map(({ watermark }) => watermark.idleAt).filter((time) => time > this.now),
-      ...this.timers.map((timers) => this.now + timers.watermark.untilDue(timers.next('event'))),
-      ...this.timers.map((timers) => this.now + timers.next('wall') - this.wallClock),
+      ...this.sources.map(({ watermark }) => watermark.idleAt).filter((time) => time > this.clock.now),
+      ...this.timers.map((timers) => this.clock.now + timers.watermark.untilDue(timers.next('event'))),
+      ...this.timers.map((timers) => this.clock.now + timers.next('wall') - this.wallClock),
     )
   }
 
@@ -267,7 +268,7 @@ export class Task {
       timers: (store, onTimer, clock) => timers.create(store, onTimer, clock),
       watermark: () => watermark.closed,
       safeWatermark: () => timers.safeWatermark,
-      isPlausible: (time) => isPlausible(time, this.now),
+      isPlausible: (time) => isPlausible(time, this.clock.realTime),
       wallClock: () => this.wallClock,
       lates: lates ?? [node.lateMs ?? 0],
       input: () => errors.input,
@@ -293,7 +294,7 @@ export class Task {
     const { time, isIdle } = source.watermark
     let row: Row | null = null
     try {
-      row = source.read(record, this.now)
+      row = source.read(record, this.clock)
     } catch (error) {
       this.errors.fail(source.node.name, null, error)
     }
@@ -306,7 +307,7 @@ export class Task {
     let timed = 0
     for (const watermark of this.watermarks.values()) {
       const timers = this.timers[timed]?.watermark === watermark ? this.timers[timed++] : undefined
-      watermark.advance(this.now)
+      watermark.advance(this.clock)
       watermark.publish(timers?.fireDue() ?? Infinity)
     }
   }
@@ -338,7 +339,7 @@ export class Task {
       resume: (row, run) => {
         this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guarded(step, run)(row, 0)))
       },
-      after: (ms, run) => this.pending.at(Math.max(this.now, this.host.now?.() ?? 0) + ms, run),
+      after: (ms, run) => this.pending.at(Math.max(this.clock.now, this.host.now?.() ?? 0) + ms, run),
       watch: (giveUp) => this.pending.watch(giveUp),
       onDrain: (run) => this.pending.onDrain(run),
       limit: (isFull) => this.pending.limit(isFull),
