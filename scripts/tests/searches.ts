@@ -97,6 +97,7 @@ function simulations(seed: number): readonly Search[] {
     scenario('real-clients', ['sim', 'client'], 60),
     scenario('consumers', ['sim', 'client'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),
+    scenario('restores', ['sim', 'tiering', 'server'], 60),
     scenario('migration', ['sim', 'migration'], 30),
     scenario('disks', ['sim', 'broker', 'storage'], 30),
     scenario('clocks', ['sim', 'broker', 'tiering'], 30),

@@ -8,7 +8,7 @@ import { drawFaultSequence } from './fault-sequence.ts'
 import type { Plan } from './plan.ts'
 
 const S = 1_000_000
-const HORIZON_US = 14 * S
+const HORIZON_US = 12 * S
 
 /** How a cluster is lost and restored. */
 export interface RestoresPlan {
