@@ -190,3 +190,22 @@ it.each([
   expect(stderr).toMatch(problem)
   expect(code).toBe(2)
 })
+
+it('dead-letters show decodes schemas, and prints the bytes if the registry is unavailable', async () => {
+  const topic = await newTopic()
+  const schema = ['--value-format', 'avro', '--schema', file('dead.avsc', ORDER)]
+  expect(await produce(topic, '{"id":7}\n', ...schema)).toMatchObject({ code: 0 })
+  const show = (url: string, ...args: string[]): Promise<Ended> => {
+    const config = file('dead.properties', `schema.registry.url=${url}\n`)
+    return run(['dead-letters', 'show', topic, '--command-config', config, ...args, ...connectTo(cluster)])
+  }
+  expect((await show(cluster.registry)).stdout).toContain('Value        {"id":7,"paidAt":null}')
+  expect(jsonLines(await show(cluster.registry, '--json', '--decode'))).toMatchObject([{ value: { id: 7 } }])
+  expect(jsonLines(await show(cluster.registry, '--json'))).toMatchObject([{ value: expect.any(String) }])
+  const [port] = await freePorts(1)
+  expect(await show(`http://127.0.0.1:${port}`)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('Value  '),
+    stderr: expect.stringContaining('not decoded'),
+  })
+})

@@ -20,6 +20,11 @@ function bill({ id: orderId, customerId, cents }: Order) {
   ]
 }
 
-await consumer.runInTransactions(producer, (orders, transaction) =>
-  transaction.sendAll(orders.flatMap(({ value }) => (value === null ? [] : bill(value)))),
-)
+await consumer.runInTransactions(producer, (orders, transaction) => {
+  const sends = orders.map((order) => {
+    const records = order.value === null ? [] : bill(order.value)
+    // Each order of the batch continues its own trace.
+    return client.trace(order, () => transaction.sendAll(records), { group: 'billing' })
+  })
+  return Promise.all(sends)
+})

@@ -1,6 +1,7 @@
 // Checkout: signs customers up in PostgreSQL, and writes their orders to `orders` as Avro.
 import { randomInt, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { trace } from '@opentelemetry/api'
 import { Pool } from 'pg'
 import { type Customer, type Order, ORDER_V1 } from '../records.ts'
 import { Ledger } from '../verdict/ledger.ts'
@@ -10,6 +11,7 @@ const COUNTRIES = ['BR', 'DE', 'IN', 'JP', 'US'] as const
 
 const database = new Pool({ connectionString: variable('DATABASE_URL') })
 const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
+const tracer = trace.getTracer('shop')
 const producer = client.producer({ value: registry.avro<Order>({ schema: ORDER_V1 }) })
 
 async function signUp(): Promise<Customer> {
@@ -32,7 +34,8 @@ process.once('SIGTERM', () => stopping.abort())
 
 let customer = await signUp()
 while (!stopping.signal.aborted) {
-  await Promise.all([placeOrder(customer), sleep(1000 / Number(variable('ORDERS_PER_SECOND')))])
+  const placed = tracer.startActiveSpan('checkout', (span) => placeOrder(customer).finally(() => span.end()))
+  await Promise.all([placed, sleep(1000 / Number(variable('ORDERS_PER_SECOND')))])
   if (randomInt(3) === 0) customer = await signUp()
 }
 await Promise.all([client.close(), database.end()])

@@ -1,9 +1,10 @@
 // Support: sends the e-mails that have failed back to their queue, as `millrace dead-letters send-back` and the console do.
 import { connectionOptions, createClient } from '@millrace/client'
+import * as openTelemetry from '@opentelemetry/api'
 
 /** Resolves with the number of e-mails. It is safe to repeat: the cluster records which dead letters were sent back. */
 export async function sendBack(propertiesFile: string): Promise<number> {
-  const client = createClient(await connectionOptions(propertiesFile))
+  const client = createClient({ ...(await connectionOptions(propertiesFile)), openTelemetry })
   try {
     const { sent, rejected } = await client.deadLetters.sendBack('emails.dead', { origin: 'emails' })
     if (rejected !== null) throw new Error(`${rejected.message}. ${rejected.fix}`)

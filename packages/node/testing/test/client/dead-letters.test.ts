@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type ClientWorld,
@@ -6,6 +7,7 @@ import {
   createClient,
   createClientIn,
   type NewAcl,
+  type ProduceEvent,
   type ProducerRecord,
   type SendBackOptions,
 } from '@millrace/client'
@@ -98,6 +100,37 @@ test('a run also stops exactly at a rejected record that it could not predict', 
   await client.producer().sendAll([letter(dead, origin, 'x'.repeat(4_000)), letter(dead, origin, 'c')])
   expect(await deadLetters.sendBack(dead, { origin })).toMatchObject({ sent: 2, rejected: { offset: 2 } })
   expect(await valuesOf(origin)).toEqual(['a', 'b'])
+  expect(await recordsOf(origin, { committedOnly: false })).toHaveLength(2)
+})
+
+test('records that fit the origin one by one are written once, also for a queue that reads aborted records', async () => {
+  const [origin, dead] = [await newTopic(2, { 'max.message.bytes': '8000' }), await newTopic()]
+  const letters = Array.from({ length: 1_100 }, (_, at) => {
+    const own = randomBytes(at < 1_000 ? 1 : at % 40 === 0 ? 7_000 : 1_500)
+    return { topic: dead, key: `${at}`, value: randomBytes(100), headers: { own, '__connect.errors.topic': origin } }
+  })
+  await client.producer().sendAll(letters)
+  expect(await deadLetters.sendBack(dead, { origin })).toMatchObject({ sent: 1_100, rejected: null })
+  expect((await recordsOf(origin, { committedOnly: false })).length).toBe(1_100)
+})
+
+test('a run that is stopped commits the records that it has written', async () => {
+  const { origin, dead } = await failed(['a', 'b'])
+  const stopping = new AbortController()
+  const stop = (event: unknown): void => void ((event as ProduceEvent).topic === origin && stopping.abort())
+  subscribe('millrace:client:produce', stop)
+  await expect(deadLetters.sendBack(dead, { origin, rate: 1, signal: stopping.signal })).rejects.toThrow('aborted')
+  unsubscribe('millrace:client:produce', stop)
+  expect(await deadLetters.sendBack(dead, { origin })).toMatchObject({ sent: 1 })
+  expect(await recordsOf(origin, { committedOnly: false })).toHaveLength(2)
+})
+
+test('an error selects its dead letters as a table shows it: on one line, escaped and shortened', async () => {
+  const dead = await newTopic()
+  await client.producer().send(letter(dead, 'orders', 'a', `Invalid order:\n  \x1b[1mtotal ${'x'.repeat(600)}`))
+  const [listed] = (await deadLetters.list(dead)).causes
+  for (const cause of [String.raw`invalid order: \u001b[1mtotal`, listed?.message ?? ''])
+    expect((await deadLetters.list(dead, { cause })).total).toBe(1)
 })
 
 test('a compacted origin rejects a record without a key', async () => {

@@ -56,10 +56,10 @@ test('records that keep failing, cannot succeed or cannot be decoded become dead
   expect(await failuresIn(deadLetter)).toEqual(['0: Error 7', '1: NonRetriableError 1', '2: DecodingError 1'])
 })
 
-test('a pattern does not match the dead letter topic, whose records would fail again without end', async () => {
+test('a pattern matches neither the dead letter topic, whose records would fail without end, nor its progress', async () => {
   const [group, topic] = [newName(), await newTopic()]
   const deadLetter = `${topic}.dead`
-  await client.admin.createTopic({ name: deadLetter, partitions: 1 })
+  await client.admin.createTopics([deadLetter, `${deadLetter}.sent-back`].map((name) => ({ name, partitions: 1 })))
   await client.producer().send({ topic, value: 'bad' })
   const { confirmed, onAcknowledged } = confirmations()
   const queue = client.queue({ group, topics: [new RegExp(`${topic}.*`)], onAcknowledged })
@@ -95,7 +95,7 @@ test.skipIf(cluster === null).each(['earliest', 'latest'] as const)(
 test('the pattern of a group consumer does not match its dead letter topic either', async () => {
   const topic = await newTopic()
   const deadLetter = `${topic}.dead`
-  await client.admin.createTopic({ name: deadLetter, partitions: 1 })
+  await client.admin.createTopics([deadLetter, `${deadLetter}.sent-back`].map((name) => ({ name, partitions: 1 })))
   await client.producer().send({ topic, value: 'bad' })
   const consumer = client.consumer({ group: newName(), topics: [new RegExp(`${topic}.*`)] })
   const running = consumer.run({ deadLetter }, () => Promise.reject(new NonRetriableError('hopeless')))
@@ -137,6 +137,22 @@ test('a dead letter that is too large is written once its topic allows it, and o
   await expect.poll(() => confirmed[1], PATIENT).toMatchObject({ offset: 0, type: 'accept', attempt: 1 })
   await Promise.all([queue.close(), running])
   expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
+})
+
+test.skipIf(cluster === null)('a job keeps its lock while the followers of its partition are removed', async () => {
+  const topic = newName()
+  await client.admin.createTopic({ name: topic, assignments: [[1, 2, 3]] })
+  await client.producer().send({ topic, value: 'long job' })
+  const first = Promise.withResolvers<Acknowledgement>()
+  const queue = client.queue({ group: newName(), topics: [topic], onAcknowledged: first.resolve })
+  await queue.run(async () => {
+    for (const replicas of [[1, 2], [1]]) {
+      await client.admin.reassign(topic, [{ partition: 0, replicas }])
+      await expect.poll(() => client.admin.describeTopic(topic), PATIENT).toMatchObject({ partitions: [{ replicas }] })
+    }
+    void queue.close()
+  })
+  expect(await first.promise).toMatchObject({ type: 'accept', error: null })
 })
 
 test('a closing worker that has left its group still acknowledges its record', async () => {

@@ -3,7 +3,8 @@ import { type CommitEvent, createClient, type GroupRebalanceEvent, type HandleEv
 import * as openTelemetry from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { W3CTraceContextPropagator } from '@opentelemetry/core'
-import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
+import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
+import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runSnippet } from './snippets.ts'
 import { connectTarget } from './target.ts'
@@ -12,18 +13,40 @@ const { connection, client, newTopic } = await connectTarget()
 const exporter = new InMemorySpanExporter()
 const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
 const { trace, context, propagation, SpanKind, SpanStatusCode } = openTelemetry
+const reader = new (class extends MetricReader {
+  protected async onShutdown(): Promise<void> {}
+  protected async onForceFlush(): Promise<void> {}
+})()
+
+const spansNamed = (name: string): ReadableSpan[] => exporter.getFinishedSpans().filter((span) => span.name === name)
+const ids = (name: string): string[] => spansNamed(name).map((span) => span.spanContext().spanId)
+const parents = (name: string): unknown[] => spansNamed(name).map((span) => span.parentSpanContext?.spanId)
+
+/** The counts of a topic, by metric and `error.type`. */
+async function measured(topic: string): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {}
+  const { scopeMetrics } = (await reader.collect()).resourceMetrics
+  for (const { descriptor, dataPoints } of scopeMetrics.flatMap((scope) => scope.metrics))
+    for (const { attributes, value } of dataPoints) {
+      if (attributes['messaging.destination.name'] !== topic) continue
+      const name = `${descriptor.name} ${(attributes['error.type'] as string | undefined) ?? ''}`.trim()
+      counts[name] = typeof value === 'number' ? value : value.count
+    }
+  return counts
+}
 
 beforeAll(() => {
+  openTelemetry.metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }))
   trace.setGlobalTracerProvider(provider)
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
   propagation.setGlobalPropagator(new W3CTraceContextPropagator())
 })
 afterAll(async () => {
-  for (const api of [trace, context, propagation]) api.disable()
+  for (const api of [trace, context, propagation, openTelemetry.metrics]) api.disable()
   await provider.shutdown()
 })
 
-test('a handler runs in a span that is linked to the one in which its record was sent', async () => {
+test('a handler runs in a span that is a child of the send span of its record', async () => {
   const topic = await newTopic(1)
   await using traced = createClient({ ...connection, openTelemetry, clientId: 'shop' })
   const tracer = trace.getTracer('test')
@@ -44,9 +67,7 @@ test('a handler runs in a span that is linked to the one in which its record was
     [SpanKind.CONSUMER, SpanStatusCode.UNSET],
   ])
   for (const [at, { links, attributes, spanContext }] of processed.entries()) {
-    expect(links.map((link) => link.context.spanId)).toEqual([
-      spans.find(({ name }) => name === `send ${topic}`)?.spanContext().spanId,
-    ])
+    expect(links.map((link) => link.context.spanId)).toEqual(ids(`send ${topic}`))
     expect(attributes).toMatchObject({
       'messaging.system': 'kafka',
       'messaging.operation.name': 'process',
@@ -60,6 +81,69 @@ test('a handler runs in a span that is linked to the one in which its record was
     expect(children[at]?.parentSpanContext?.spanId).toBe(spanContext.call(processed[at]).spanId)
   }
   expect(processed[0]?.attributes['error.type']).toBe('RangeError')
+  expect(parents(`send ${topic}`)).toEqual(ids('order'))
+  expect(new Set(parents(`process ${topic}`))).toEqual(new Set(ids(`send ${topic}`)))
+  expect(spansNamed(`send ${topic}`)).toMatchObject([
+    { kind: SpanKind.PRODUCER, attributes: { 'messaging.operation.type': 'send', 'messaging.kafka.offset': 0 } },
+  ])
+})
+
+test.each(['consumer', 'queue'])('a %s with linked spans starts new traces, and has the metrics', async (kind) => {
+  const topic = await newTopic(1)
+  await using traced = createClient({ ...connection, openTelemetry, processSpans: 'linked' })
+  const producer = traced.producer()
+  await producer.send({ topic, value: 'x' })
+  await expect(producer.send({ topic, value: 'x' }, { signal: abortedSoon() })).rejects.toThrow('not sent')
+  const options = { group: topic, topics: [topic] }
+  const worker = kind === 'queue' ? traced.queue(options) : traced.consumer(options)
+  const running = worker.run(() => undefined)
+  await expect
+    .poll(() => measured(topic), { timeout: 60_000 })
+    .toEqual({
+      'messaging.client.sent.messages': 1,
+      'messaging.client.sent.messages AbortError': 1,
+      'messaging.client.operation.duration': 1,
+      'messaging.client.operation.duration AbortError': 1,
+      'messaging.client.consumed.messages': 1,
+      'messaging.process.duration': 1,
+      ...(kind === 'consumer' && { 'millrace.consumer.lag': 0 }),
+    })
+  await Promise.all([worker.close(), running])
+  expect(parents(`process ${topic}`)).toEqual([undefined])
+  expect(spansNamed(`process ${topic}`)[0]?.links).toMatchObject([{ context: { spanId: ids(`send ${topic}`)[0] } }])
+})
+
+function abortedSoon(): AbortSignal {
+  const controller = new AbortController()
+  queueMicrotask(() => controller.abort())
+  return controller.signal
+}
+
+test('a batch in a transaction links to its records, and client.trace continues the trace of each', async () => {
+  const topic = await newTopic(1)
+  await using traced = createClient({ ...connection, openTelemetry })
+  await traced.producer().sendAll(['a', 'b'].map((value) => ({ topic, value })))
+  const consumer = traced.consumer({ group: topic, topics: [topic] })
+  await consumer.runInTransactions(traced.producer({ transactionalId: topic }), (records) => {
+    for (const record of records) expect(traced.trace(record, () => traced.trace(record, () => 7))).toBe(7)
+    void consumer.close()
+  })
+  expect(parents(`process ${topic}`)).toEqual([...ids(`send ${topic}`), undefined])
+  expect(spansNamed(`process ${topic}`).at(-1)).toMatchObject({
+    attributes: { 'messaging.batch.message_count': 2 },
+    links: ids(`send ${topic}`).map((spanId) => ({ context: { spanId } })),
+  })
+})
+
+test('the loop of the manual continues the trace of its record', async () => {
+  const [topic, invoices] = [await newTopic(1), await newTopic(1)]
+  await using traced = createClient({ ...connection, openTelemetry })
+  const producer = traced.producer()
+  await producer.send({ topic, value: 'x' })
+  const scope = { client: traced, producer, consumer: traced.consumer({ assign: [{ topic }], until: 'end' }) }
+  await runSnippet('develop/opentelemetry', 'Trace loops and batches', { scope, texts: { invoices } })
+  expect(parents(`process ${topic}`)).toEqual([ids(`send ${topic}`)[0]])
+  expect(parents(`send ${invoices}`)).toEqual(ids(`process ${topic}`))
 })
 
 test('the channels tell what a member does, and the metrics count it', async () => {

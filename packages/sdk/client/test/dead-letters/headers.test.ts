@@ -138,3 +138,35 @@ test('dead letters beyond 1,000 causes are counted but not grouped', () => {
   expect(summary).toMatchObject({ total: 1_005, waiting: 1_005, ungrouped: 5, causes: { length: 1_000 } })
   expect(summary.causes[0]?.message).toHaveLength(501)
 })
+
+test.each([
+  ['cannot mail ada@example.com.', "cannot mail b.o'neil+7@mail.example.org."],
+  ['unknown country "DE"', 'unknown country "the \\"Moon\\""'],
+  ["can't find 'Ada' in `people`", "can't find 'O'Neil' in `staff`"],
+  [`invalid "${'a'.repeat(3_000)}"`, 'invalid "b"'],
+])('messages that differ only in an e-mail address or a quoted value have the same cause (%#)', (one, other) => {
+  expect(failedWith(one).cause).toBe(failedWith(other).cause)
+})
+
+test('apostrophes do not hide what tells causes apart', () => {
+  expect(failedWith("can't read, won't retry").cause).not.toBe(failedWith("can't write, won't retry").cause)
+})
+
+test("a dead letter of Spring's retry topics returns to the main topic, without its used attempts", () => {
+  const hop = (topic: string, attempt: string): Pairs => [
+    ['kafka_exception-fqcn', 'ListenerExecutionFailedException'],
+    ['kafka_exception-message', `failed in ${topic}`],
+    ['kafka_original-topic', topic],
+    ['kafka_dlt-original-consumer-group', `${topic}-group`],
+    ['retry_topic-attempts', `\0\0\0${attempt}`],
+    ['retry_topic-backoff-timestamp', '\x01'],
+  ]
+  expect(read({ headers: [...OWN, ...hop('pay', '\x02'), ...hop('pay-retry', '\x03')] })).toMatchObject({
+    writer: 'spring',
+    origin: 'pay',
+    failedIn: 'pay-group',
+    message: 'failed in pay-retry',
+    attempts: 2,
+    headers: headersOf(OWN),
+  })
+})

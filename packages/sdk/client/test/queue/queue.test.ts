@@ -365,3 +365,36 @@ test('records that were taken ahead are not released into their last delivery', 
   await model.until(() => states(model).every((state) => state === 'accepted'))
   expect(new Set(told())).toEqual(new Set(['accept 1']))
 })
+
+test('a worker does not fetch from a leader that has yet to learn where the group starts', async () => {
+  const model = new ShareModel({ brokers: 2 })
+  model.offsetReset = 'earliest'
+  model.lagging.add(2)
+  model.assigned = [1]
+  model.append(['older than the group'], 1)
+  const { told } = start(model, {}, () => undefined)
+  await model.pass(10_000)
+  expect(model.count('ShareFetch')).toBe(0)
+  model.lagging.clear()
+  await model.until(() => told().length === 1)
+})
+
+test.each(['queue', 'client'] as const)('%s.close waits for a handler as long as its timeoutMs says', async (who) => {
+  const model = new ShareModel()
+  model.append(['slow'])
+  const worker = start(model, {}, () => model.sleep(100_000))
+  await model.pass(1_000)
+  await model.time.within(120_000, Promise.all([worker[who].close({ timeoutMs: 120_000 }), worker.running]))
+  expect(worker.told()).toEqual(['accept 1'])
+})
+
+test.each([{}, { deadLetter: TOPIC }])('a job is given up whatever its handler throws (%j)', async (options) => {
+  const bare: unknown = Object.create(null)
+  const fields = [{ message: null }, { message: bare }, { name: Symbol('name') }, { stack: 7 }]
+  const thrown = [null, undefined, bare, Symbol('error'), ...fields.map((one) => Object.assign(new Error('no'), one))]
+  const model = new ShareModel()
+  model.append(numbered(thrown.length))
+  const { told } = start(model, { retry: { attempts: 1 }, ...options }, ({ offset }) => Promise.reject(thrown[offset]))
+  await model.until(() => told().length === thrown.length, 5_000)
+  expect(new Set(told())).toEqual(new Set(['deadLetter' in options ? 'accept 1' : 'reject 1']))
+})

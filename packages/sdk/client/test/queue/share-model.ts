@@ -7,7 +7,7 @@ import {
   type ShareFetchRequest,
 } from '@millrace/protocol'
 import { compress } from '@millrace/records'
-import { type Client, createClientIn } from '../../src/client.ts'
+import { type Client, type ClientOptions, createClientIn } from '../../src/client.ts'
 import type { OffsetRange } from '../../src/queue/acquired.ts'
 import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from '../../src/world.ts'
 import { ModelCluster, TOPIC, topicIdOf } from '../cluster/model-cluster.ts'
@@ -51,6 +51,8 @@ export class ShareModel {
   readonly diskErrors = { read: 0, write: 0 }
   /** The group's own `share.auto.offset.reset`. */
   offsetReset: string | null = null
+  /** The brokers that do not know `offsetReset` yet. */
+  readonly lagging = new Set<number>()
   /** The partitions that members are assigned. */
   assigned: readonly number[]
   /** As in Apache Kafka 4.2, where only brokers have a delivery limit. */
@@ -83,8 +85,8 @@ export class ShareModel {
     return this.logs.flatMap(({ slots }) => slots)
   }
 
-  client(): Client {
-    return createClientIn(this.world, { bootstrap: ['model:1'] })
+  client(options: Partial<ClientOptions> = {}): Client {
+    return createClientIn(this.world, { bootstrap: ['model:1'], ...options })
   }
 
   append(values: readonly (string | null)[], partition = 0): void {
@@ -236,7 +238,7 @@ export class ShareModel {
     if (api === 'FindCoordinator') return { ...FINE, nodeId: 0, host: '', port: 0, coordinators: [coordinator] }
     if (api === 'DescribeConfigs' && (request as DescribeConfigsRequest).resources[0]?.resourceType === BROKER_RESOURCE)
       return { ...FINE, results: [this.brokerConfigs(broker)] }
-    if (api === 'DescribeConfigs') return { ...FINE, results: [{ ...group, configs: this.configs() }] }
+    if (api === 'DescribeConfigs') return { ...FINE, results: [{ ...group, configs: this.configs(broker) }] }
     if (api === 'DescribeShareGroupOffsets') return { ...FINE, groups: [] }
     if (api === 'IncrementalAlterConfigs') {
       if (fields.errorCode === 0) this.offsetReset = 'earliest'
@@ -267,10 +269,11 @@ export class ShareModel {
     return { ...FINE, errorCode, resourceType: BROKER_RESOURCE, resourceName: `${broker}`, configs }
   }
 
-  private configs(): readonly object[] {
+  private configs(broker: number): readonly object[] {
+    const offsetReset = this.lagging.has(broker) ? null : this.offsetReset
     const { deliveryLimit, mayRenew, deadLetterTopic } = this.rules
     return [
-      { name: 'share.auto.offset.reset', value: this.offsetReset ?? 'latest', configSource: this.offsetReset ? 8 : 5 },
+      { name: 'share.auto.offset.reset', value: offsetReset ?? 'latest', configSource: offsetReset ? 8 : 5 },
       ...(this.hasBrokerWideLimit
         ? []
         : [{ name: 'share.delivery.count.limit', value: `${deliveryLimit}`, configSource: 5 }]),
