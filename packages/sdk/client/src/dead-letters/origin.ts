@@ -77,9 +77,9 @@ export class TransactionPlanner {
   private safeBytes: number
   private acceptsNullKey: boolean
 
-  constructor({ maxBytes, compacted }: Origin) {
+  constructor({ maxBytes, compacted }: Origin, maxRequestBytes = Number.POSITIVE_INFINITY) {
     this.isLimitKnown = Number.isFinite(maxBytes)
-    const room = this.isLimitKnown ? maxBytes - 2 * OVERHEAD_BYTES : 0
+    const room = this.isLimitKnown ? Math.min(maxBytes, maxRequestBytes) - 2 * OVERHEAD_BYTES : 0
     this.maxBatchBytes = Math.max(1, Math.min(MAX_BATCH_BYTES, Math.floor(room / 2)))
     // A batch can exceed `maxBatchBytes` by the headers of its last record.
     this.safeBytes = room / 4

@@ -90,7 +90,7 @@ class Run {
     this.call = call
     this.parts = parts
     this.options = options
-    this.planner = new TransactionPlanner(parts.origin)
+    this.planner = new TransactionPlanner(parts.origin, call.cluster.options.maxRequestBytes)
   }
 
   async complete(): Promise<Pick<SendBackResult, 'sent' | 'skipped' | 'rejected'>> {
