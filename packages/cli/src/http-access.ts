@@ -1,4 +1,4 @@
-import type { ConnectionOptions, TlsOptions } from '@millrace/client'
+import { type ConnectionOptions, passwordOrToken, type TlsOptions } from '@millrace/client'
 import { get as getPlain, type RequestOptions } from 'node:http'
 import { get as getSecure } from 'node:https'
 
@@ -15,7 +15,8 @@ export interface EndpointResponse {
   readonly body: string
 }
 
-export async function httpAccess({ tls, sasl }: ConnectionOptions): Promise<HttpAccess> {
+export async function httpAccess({ tls, sasl: given }: ConnectionOptions): Promise<HttpAccess> {
+  const sasl = passwordOrToken(given)
   const options = tls ? (tls === true ? {} : tls) : null
   if (!sasl) return { tls: options, authorization: null }
   if (sasl.mechanism === 'OAUTHBEARER') return { tls: options, authorization: `Bearer ${await sasl.token()}` }

@@ -1,5 +1,5 @@
 import { commandText, credentialsInUrl, MillraceError } from '@millrace/base'
-import { clientConfig } from '@millrace/client'
+import { clientConfig, passwordOrToken } from '@millrace/client'
 import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
@@ -279,7 +279,8 @@ const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
 
 /** The HTTP credentials of the SASL user in the client settings; null if they have none. */
 async function authorizationFrom(commandConfig: string | undefined, url: URL): Promise<string | null> {
-  const { tls, sasl } = await clientConfig(givenSettings(commandConfig))
+  const { tls, sasl: given } = await clientConfig(givenSettings(commandConfig))
+  const sasl = passwordOrToken(given)
   if (!sasl) return null
   if (tls && url.protocol !== 'https:' && !LOOPBACK.test(url.hostname))
     throw new UsageError(

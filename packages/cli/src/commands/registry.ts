@@ -76,7 +76,7 @@ async function start(client: Client, place: Place): Promise<Registry> {
   })
   log.info({ url: registry.url, topic, cluster: info.clusterId }, 'schema registry ready')
   const { sasl } = place.connection
-  const principal = sasl && sasl.mechanism !== 'OAUTHBEARER' ? `User:${sasl.username}` : null
+  const principal = sasl && 'username' in sasl ? `User:${sasl.username}` : null
   const check = async (): Promise<readonly Error[]> => {
     await access?.refresh()
     const missing = await missingTopicAcls(client.admin, { topic, group, principal }).catch((error: unknown) => {

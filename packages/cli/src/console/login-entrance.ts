@@ -16,7 +16,7 @@ export function loginEntrance(
   { sasl, ...connection }: ConnectionOptions,
   registry: RegistryConnection | null,
 ): Entrance {
-  if (!sasl || sasl.mechanism === 'OAUTHBEARER')
+  if (!sasl || !('password' in sasl))
     throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with password authentication.', {
       fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
     })

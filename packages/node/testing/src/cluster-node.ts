@@ -37,7 +37,7 @@ export interface SharedWorld {
   /** The objects of the cluster's own bucket. */
   readonly objects: Map<string, Uint8Array>
   /** Called for each listener; null if the cluster imitates no service. */
-  readonly newImitation: (() => Imitation) | null
+  readonly newImitation?: (() => Imitation) | null
 }
 
 /** One run of a node, from start to exit. */
@@ -176,7 +176,7 @@ export class ClusterNode {
   }
 
   private forClients(streams: ByteStreams): ByteStreams {
-    const { clock, newImitation } = this.shared
+    const { clock, newImitation = null } = this.shared
     return withPresentTimestamps(
       newImitation === null ? streams : withImitation(streams, newImitation(), this.log),
       clock,

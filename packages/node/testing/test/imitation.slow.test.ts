@@ -1,4 +1,4 @@
-import { createClient, text } from '@millrace/client'
+import { aclsFor, createClient, text } from '@millrace/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -53,6 +53,13 @@ describe('an imitation of Event Hubs', () => {
     ])
   })
 
+  it('refuses an API that it lacks', async () => {
+    await using cluster = await createTestCluster(options)
+    await expect(cluster.client.admin.alterTopicConfigs('orders', { 'retention.ms': '1' })).rejects.toMatchObject({
+      codeName: 'UNSUPPORTED_VERSION',
+    })
+  })
+
   it('has no transactions', async () => {
     await using cluster = await createTestCluster(options)
     const producer = cluster.client.producer({ transactionalId: 'billing' })
@@ -90,6 +97,14 @@ describe('an imitation of MSK with IAM', () => {
     await expect.poll(() => read, { timeout: 20_000 }).toEqual(sent)
     await consumer.close()
     await running
+  })
+
+  it('requires a permission for idempotent writes, which the error names', async () => {
+    const acls = aclsFor({ kind: 'producer', user: 'billing', topics: ['orders'] })
+    await using cluster = await createTestCluster({ ...options, acls })
+    await using client = createClient(cluster.login('billing').connection)
+    await expect(client.producer().send(order)).rejects.toThrow('kafka-cluster:WriteDataIdempotently')
+    expect(await client.producer({ idempotent: false }).send(order)).toMatchObject({ offset: 0 })
   })
 
   it('rejects a wrong signature, and PLAIN', async () => {

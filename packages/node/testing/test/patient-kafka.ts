@@ -19,7 +19,7 @@ export function patientKafka(
 }
 
 function securityOf({ tls, sasl }: Partial<ConnectionOptions> = {}): Partial<KafkaConfig> {
-  if (sasl?.mechanism !== 'PLAIN') return {}
+  if (sasl?.mechanism !== 'PLAIN' || !('password' in sasl)) return {}
   const { username, password } = sasl
   return { ssl: tls as { ca: string }, sasl: { mechanism: 'plain', username, password: password as string } }
 }

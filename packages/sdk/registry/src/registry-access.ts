@@ -1,5 +1,5 @@
 import { credentialsInUrl, MillraceError } from '@millrace/base'
-import type { ConnectionOptions, SaslOptions, TlsOptions } from '@millrace/client'
+import { type ConnectionOptions, passwordOrToken, type SaslOptions, type TlsOptions } from '@millrace/client'
 
 type Secret = string | (() => string | Promise<string>)
 
@@ -68,8 +68,8 @@ function credentials(url: URL, { auth, headers = {}, connection }: RegistryConne
   const given = [auth !== undefined && 'auth', inUrl !== null && 'the URL', hasHeader && 'headers'].filter(Boolean)
   if (given.length > 1) throw invalid(`there are credentials in ${given.join(' and in ')}`, 'Keep only one of them.')
   if (given.length === 1) return auth ?? (inUrl === null ? null : userInfo(inUrl))
-  const sasl = connection?.sasl
-  if (typeof sasl !== 'object' || sasl === null) return null
+  const sasl = passwordOrToken(connection?.sasl)
+  if (sasl === null) return null
   if (url.protocol === 'https:' || LOOPBACK.test(url.hostname)) return saslCredentials(sasl)
   throw invalid(
     `the cluster's credentials would be sent to http://${url.host} without encryption`,

@@ -1,5 +1,5 @@
 import { MillraceError, nearestName, parseProperties } from '@millrace/base'
-import { type ClientConfig, clientConfig, type TlsOptions } from '@millrace/client'
+import { type ClientConfig, clientConfig, passwordOrToken, type TlsOptions } from '@millrace/client'
 import { readFile } from 'node:fs/promises'
 import { type RegistryAuth, type RegistryConnection, saslCredentials, userInfo } from './registry-access.ts'
 
@@ -84,7 +84,8 @@ function credentials({ values, invalid }: Settings, sasl: ClientConfig['sasl']):
   const [source, setting] = [...chosen][0] ?? ['default', '']
   if (source === 'default' || source === 'url') return source
   if (source === 'sasl') {
-    if (sasl) return saslCredentials(sasl)
+    const inherited = passwordOrToken(sasl)
+    if (inherited !== null) return saslCredentials(inherited)
     throw invalid(
       `${setting} is set, but the cluster has no SASL settings`,
       `Set sasl.jaas.config, or use ${USER_INFO}.`,

@@ -47,7 +47,7 @@ export class ClusterAuthenticator {
     const { sasl, tls } = connection
     // PLAIN sends the password as it is.
     this.mechanisms =
-      sasl.mechanism === 'OAUTHBEARER' ? PASSWORD_MECHANISMS.filter((one) => one !== 'PLAIN' || tls) : [sasl.mechanism]
+      'password' in sasl ? [sasl.mechanism] : PASSWORD_MECHANISMS.filter((one) => one !== 'PLAIN' || tls)
     this.claim = claim
   }
 

@@ -1,6 +1,6 @@
 import { getCACertificates } from 'node:tls'
 import { MillraceError } from '@millrace/base'
-import type { ConnectionOptions, SaslOptions } from '@millrace/client'
+import { type ConnectionOptions, passwordOrToken, type SaslOptions } from '@millrace/client'
 import { type RegistryAuth, type RegistryConnection, registryOptions } from '@millrace/registry'
 import type { Properties } from '../connector.ts'
 import { type ConvertedPart, converterNamed, converterSettings } from './converters.ts'
@@ -56,7 +56,7 @@ async function registryConnection(
   const settings = { ...inherited, ...own }
   const sources = Object.keys(settings).filter((key) => SOURCE_KEY.test(key))
   const inheriting = sources.filter((key) => /_INHERIT\s*$/i.test(settings[key] ?? ''))
-  const { sasl } = connection
+  const sasl = passwordOrToken(connection.sasl) ?? undefined
   const tls = isShared ? connection.tls : withDefaultCas(connection.tls)
   // `registryOptions` reads the cluster's credentials from settings, but these may come from code. Without any, it rejects the setting.
   const options = await registryOptions(filter(settings, (key) => !sasl || !inheriting.includes(key)))

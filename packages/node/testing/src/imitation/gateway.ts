@@ -155,7 +155,7 @@ class Gateway implements ByteStream, ByteHandler {
   }
 
   private refuse(reason: string): null {
-    if (!this.isClosed) this.log.warn('the imitated service closed a connection', { client: this.remote, reason })
+    if (!this.isClosed) this.log.warn({ client: this.remote, reason }, 'the imitated service closed a connection')
     this.close()
     return null
   }

@@ -82,7 +82,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
     if (open.length === 0) return
     const positions = open.map((search) => ({ ...search, topicId: ZERO_UUID }))
     const maxPartitionBytes = round === 0 ? FIRST_BYTES : Math.max(FIRST_BYTES, MAX_BYTES / open.length)
-    const question = { leader, positions, maxBytes: MAX_BYTES }
+    const question = { broker: leader, positions, maxBytes: MAX_BYTES }
     const response = await fetchRecords({ cluster, pool: call.pool }, question, {
       maxWaitMs: 0,
       minBytes: 0,

@@ -182,7 +182,7 @@ export class BatchReader {
     // The broker fills its response in this order, so the partitions are rotated.
     const first = Math.floor(cluster.world.random() * reads.length)
     const positions = [...reads.slice(first), ...reads.slice(0, first)]
-    const query = { leader, positions, maxBytes: maxBytesFor(reads, beganMs) }
+    const query = { broker: leader, positions, maxBytes: maxBytesFor(reads, beganMs) }
     for (const pending of reads)
       pending.leaderEpoch = cluster.known(pending.topic)?.partitions[pending.partition]?.leaderEpoch ?? -1
     const response = await fetchRecords({ cluster, pool }, query, { ...this.rules, maxWaitMs }).catch(

@@ -10,6 +10,8 @@ import { IdleNames } from './idle-names.ts'
 export interface AnyRequest<R> {
   readonly pool: ConnectionPool
   readonly send: (connection: Connection) => Promise<R>
+  /** The request is quick, so it may use an idle connection of another pool instead of a new one. */
+  readonly mayBorrow?: boolean
 }
 
 /** A response with the address that returned it. */
@@ -37,6 +39,7 @@ export class Brokers {
   /** For each subject, such as a topic: the address that served its last lookup, and the number of that lookup. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
   private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
+  private readonly lenders = new Set<ConnectionPool>()
   private lookUps = 0
 
   constructor(options: Brokers['options']) {
@@ -94,15 +97,28 @@ export class Brokers {
    * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the search, unless another address has
    * `accepted` the client before.
    */
-  ask<R>(addresses: readonly Address[], { pool, send }: AnyRequest<R>, accepted?: string): Promise<Reply<R>> {
+  ask<R>(
+    addresses: readonly Address[],
+    { pool, send, mayBorrow }: AnyRequest<R>,
+    accepted?: string,
+  ): Promise<Reply<R>> {
     const { world, connectTimeoutMs, requestTimeoutMs } = this.options
     const failed = (address: Address): void => void this.failedAt.set(addressText(address), world.now())
     let unanswered = 0
     const ask = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
-      const connection = await pool.to(from)
-      if (isOver()) throw new ClosedError('another broker has responded')
-      unanswered++
-      const response = await send(connection).finally(() => unanswered--)
+      const sendOver = (connection: Connection): Promise<R> => {
+        if (isOver()) throw new ClosedError('another broker has responded')
+        unanswered++
+        return send(connection).finally(() => unanswered--)
+      }
+      const sendOverOwn = (): Promise<R> => pool.to(from).then(sendOver)
+      const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
+      // The lender may be closed at any time.
+      const response = await (borrowed === null
+        ? sendOverOwn()
+        : sendOver(borrowed).catch((error: Error) =>
+            error instanceof ClosedError ? sendOverOwn() : Promise.reject(error),
+          ))
       if (isRetriableCode((response as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
       else this.failedAt.delete(addressText(from))
       return { response, from }
@@ -124,6 +140,20 @@ export class Brokers {
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
     })
+  }
+
+  /** Returns the function that takes the pool back. */
+  lend(pool: ConnectionPool): () => void {
+    this.lenders.add(pool)
+    return () => void this.lenders.delete(pool)
+  }
+
+  private idleConnection(address: Address): Connection | null {
+    for (const pool of this.lenders) {
+      const connection = pool.existing(address)
+      if (connection?.isIdle === true) return connection
+    }
+    return null
   }
 
   /** The bootstrap addresses that belong to no known broker. */

@@ -200,9 +200,14 @@ export class Cluster {
   }
 
   /** Looks something up, such as a group coordinator. Consecutive lookups of a subject go to different brokers. */
-  async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
+  async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, connection.promptMs)
-    return (await this.brokers.lookUp([subject], { pool, send })).response
+    return (await this.brokers.lookUp([subject], { pool: this.pool, send, mayBorrow: true })).response
+  }
+
+  /** Lets lookups use the idle connections of a pool whose requests are safe to retry. Returns the function that ends this. */
+  lend(pool: ConnectionPool): () => void {
+    return this.brokers.lend(pool)
   }
 
   /** The retry policy for the client's retry timeout. */

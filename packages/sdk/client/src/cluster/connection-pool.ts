@@ -23,6 +23,8 @@ export class ConnectionPool {
   private readonly options: ConnectionOptions
   private readonly connections = new Map<string, Connection>()
   private readonly failures = new Map<string, Failures>()
+  /** The connections that have become ready. */
+  private readonly established = new WeakSet<Connection>()
   private closed = false
 
   constructor(options: ConnectionOptions) {
@@ -43,6 +45,7 @@ export class ConnectionPool {
     return opened.ready.then(
       () => {
         this.failures.delete(key)
+        this.established.add(opened)
         return opened
       },
       (error: Error) => {
@@ -50,6 +53,12 @@ export class ConnectionPool {
         throw error
       },
     )
+  }
+
+  /** The connection to this address, if it is open and ready. */
+  existing(address: Address): Connection | null {
+    const known = this.connections.get(addressText(address))
+    return known?.open === true && this.established.has(known) ? known : null
   }
 
   private failed(key: string): void {

@@ -139,7 +139,7 @@ export class Connection {
   }
 
   /** Whether no request is in flight. */
-  private get isIdle(): boolean {
+  get isIdle(): boolean {
     return this.waiting.length === 0 && this.held === null
   }
 

@@ -159,7 +159,7 @@ export class Coordinators {
     const known = this.known.get(groupId)
     this.idle.used(groupId, this.cluster.world.now())
     if (known !== undefined && !this.hasLeft(known)) return known
-    const coordinator = await this.lookUp(groupId, this.pool)
+    const coordinator = await this.lookUp(groupId)
     this.learn(groupId, coordinator)
     return coordinator
   }
@@ -177,16 +177,12 @@ export class Coordinators {
     return this.hasLeft(coordinator) && addressText(await this.lookUp(groupId)) !== addressText(coordinator)
   }
 
-  private async lookUp(groupId: string, pool?: ConnectionPool): Promise<Coordinator> {
+  private async lookUp(groupId: string): Promise<Coordinator> {
     const keyType = KINDS[this.kind]
-    const response = await this.cluster.lookUp(
-      `${this.kind} ${groupId}`,
-      FindCoordinatorApi,
-      (version) =>
-        version < MANY_KEYS
-          ? { key: groupId, keyType, coordinatorKeys: [] }
-          : { key: '', keyType, coordinatorKeys: [groupId] },
-      pool,
+    const response = await this.cluster.lookUp(`${this.kind} ${groupId}`, FindCoordinatorApi, (version) =>
+      version < MANY_KEYS
+        ? { key: groupId, keyType, coordinatorKeys: [] }
+        : { key: '', keyType, coordinatorKeys: [groupId] },
     )
     const single = response.coordinators.length === 0
     const found = single ? response : response.coordinators.find(({ key }) => key === groupId)

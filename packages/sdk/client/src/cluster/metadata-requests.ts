@@ -131,7 +131,11 @@ export class MetadataRequests {
       includeClusterAuthorizedOperations: false,
       includeTopicAuthorizedOperations: false,
     }
-    return { pool: this.parts.pool, send: (connection) => connection.send(MetadataApi, request, connection.promptMs) }
+    return {
+      pool: this.parts.pool,
+      mayBorrow: names !== null,
+      send: (connection) => connection.send(MetadataApi, request, connection.promptMs),
+    }
   }
 }
 

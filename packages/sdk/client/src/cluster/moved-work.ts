@@ -3,7 +3,7 @@ import { ConnectionError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
-import type { Connection } from './connection.ts'
+import { type Connection, PROMPT_MS } from './connection.ts'
 
 /** While a request waits, the client checks this often whether its broker is still the right one. */
 const CHECK_MS = 1_000
@@ -43,11 +43,11 @@ export async function unlessMoved<R>(
   }
 }
 
-/** A request about partitions that one broker leads. */
+/** A request about partitions that one broker leads, or serves as a follower. */
 export interface LeaderRequest {
   readonly pool: ConnectionPool
   readonly leader: number
-  readonly partitions: readonly TopicPartition[]
+  readonly partitions: readonly (TopicPartition & { readonly fromFollower?: boolean })[]
   /** How long a healthy leader may hold the request. Default 0. */
   readonly holdsMs?: number
 }
@@ -60,7 +60,9 @@ export async function askLeader<R>(
 ): Promise<R> {
   const address = cluster.addressOf(leader)
   const dueAt = cluster.world.now() + holdsMs
-  const isElsewhere = ({ topic, partition }: TopicPartition): boolean => {
+  const isElsewhere = ({ topic, partition, fromFollower }: LeaderRequest['partitions'][number]): boolean => {
+    // Nothing replaces a silent follower in the metadata, but the leader has the same records.
+    if (fromFollower) return cluster.world.now() > dueAt + PROMPT_MS
     const present = cluster.leader(topic, partition)
     return present >= 0 && addressText(cluster.addressOf(present)) !== addressText(address)
   }

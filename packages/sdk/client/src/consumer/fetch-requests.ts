@@ -14,6 +14,8 @@ export interface FetchSettings {
   readonly prefetchBytes: number
   readonly committedOnly: boolean
   readonly onOutOfRange: 'earliest' | 'latest' | 'fail'
+  /** Default: that of the client. */
+  readonly rack?: string | undefined
   readonly giveUpAfterMs: number
   /** Topics of which all partitions are read, including those that are added later. */
   readonly wholeTopics: ReadonlySet<string>
@@ -29,11 +31,15 @@ export interface FetchPosition extends IdentifiedPartition {
   readonly next: number
   /** The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its log. */
   readonly epoch?: number
+  /** Whether the broker is asked as a follower of the partition. */
+  readonly fromFollower?: boolean
 }
 
-/** The content of one Fetch request to a leader. */
+/** The content of one Fetch request. */
 export interface FetchQuery {
-  readonly leader: number
+  readonly broker: number
+  /** With a rack, a leader may name a follower instead of returning records. */
+  readonly rack?: string
   /** The broker fills its response in this order. */
   readonly positions: readonly FetchPosition[]
   readonly maxBytes: number
@@ -41,29 +47,30 @@ export interface FetchQuery {
 
 type QueryOptions = Pick<FetchSettings, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
 
-/** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when an unresponsive leader is replaced. */
+/** Fetches records from a broker. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when an unresponsive leader is replaced. */
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
-  { leader, positions, maxBytes }: FetchQuery,
+  { broker, ...query }: FetchQuery,
   rules: QueryOptions,
 ): Promise<FetchResponse> {
   const { maxWaitMs } = rules
+  const { positions } = query
   const response = await askLeader(
     cluster,
-    { pool, leader, partitions: positions, holdsMs: maxWaitMs },
+    { pool, leader: broker, partitions: positions, holdsMs: maxWaitMs },
     (connection) => {
-      const request = (version: number): FetchRequest => fetchRequest(cluster, { positions, maxBytes, version }, rules)
+      const request = (version: number): FetchRequest => fetchRequest(cluster, { ...query, version }, rules)
       const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
       return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
     },
   )
-  checkResponse(response, `fetch from broker ${leader}`)
+  checkResponse(response, `fetch from broker ${broker}`)
   return response
 }
 
 function fetchRequest(
   cluster: Cluster,
-  { positions, maxBytes, version }: Omit<FetchQuery, 'leader'> & { readonly version: number },
+  { positions, maxBytes, rack = '', version }: Omit<FetchQuery, 'broker'> & { readonly version: number },
   rules: QueryOptions,
 ): FetchRequest {
   // A topic is listed again where that preserves the order, as in Kafka's Java client.
@@ -84,7 +91,7 @@ function fetchRequest(
     sessionId: 0,
     sessionEpoch: -1,
     forgottenTopicsData: [],
-    rackId: '',
+    rackId: rack,
     topics: runs.map((run) => ({
       topic: run[0].topic,
       topicId: run[0].topicId,

@@ -11,6 +11,7 @@ import { backoff } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
 import { type FetchPosition, fetchRecords, type FetchSettings } from './fetch-requests.ts'
 import { FOLLOWING, type Lease, UNCERTAIN } from './lease.ts'
+import { IN_SYNC_CHECK_MS, ReadReplicas } from './read-replicas.ts'
 import type { Reading, ReadingContext } from './reading.ts'
 import type { FetchPlan } from './scheduler.ts'
 import { findRanges } from './start-positions.ts'
@@ -26,7 +27,7 @@ const PARTIAL_WAIT_MS = 50
 const COPIED_SHARE = 1 / 16
 const IS_UNKNOWN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
-/** Fills the queues of leases, with one Fetch request in flight to each leader. If a lease's position is not in the log, it determines the next lease. */
+/** Fills the queues of leases, with one Fetch request in flight to each broker. If a lease's position is not in the log, it determines the next lease. */
 export class Fetcher {
   /** The error that stopped fetching. */
   failure: Error | null = null
@@ -35,11 +36,16 @@ export class Fetcher {
   private readonly rules: FetchSettings
   private readonly fetching = new Set<number>()
   private readonly refresher: MetadataRefresher
+  private readonly replicas: ReadReplicas
+  /** Empty for none. */
+  private readonly rack: string
 
   constructor(reading: Reading, place: ReadingContext, rules: FetchSettings) {
     this.reading = reading
     this.place = place
     this.rules = rules
+    this.replicas = new ReadReplicas(place.cluster)
+    this.rack = rules.rack ?? place.cluster.options.rack ?? ''
     this.refresher = new MetadataRefresher(place.cluster, (denials) => this.refreshed(denials))
   }
 
@@ -55,22 +61,25 @@ export class Fetcher {
     }
     if (wanted.length === 0) return dueMs
     const plan = scheduler.plan(wanted, leases)
-    const byLeader = Map.groupBy(plan.leases, ({ lastLeader }) => lastLeader)
-    const leaders = new Set([...wanted.map(({ lastLeader }) => lastLeader), ...this.fetching]).size
+    const source = ({ owner, lastLeader }: Lease): number => this.replicas.follower(owner) ?? lastLeader
+    const brokers = new Set([...wanted.map(source), ...this.fetching]).size
     // A response may exceed the requested size by one batch, and must still fit into a frame.
-    const bytes = Math.max(1, Math.floor(Math.min(plan.bytes / leaders, this.place.cluster.options.maxFrameBytes / 2)))
-    for (const [leader, own] of byLeader)
-      if (!this.fetching.has(leader)) void this.fetch(leader, { ...plan, leases: own, bytes })
+    const bytes = Math.max(1, Math.floor(Math.min(plan.bytes / brokers, this.place.cluster.options.maxFrameBytes / 2)))
+    for (const [broker, own] of Map.groupBy(plan.leases, source))
+      if (!this.fetching.has(broker)) void this.fetch(broker, { ...plan, leases: own, bytes })
     return dueMs
   }
 
-  /** Whether a lease can be fetched from `lastLeader`. If not, starts the missing lookup. */
+  /** Whether a lease can be fetched from `lastLeader` or a follower. If not, starts the missing lookup. */
   private isReady(lease: Lease, nowMs: number): boolean {
     const { cluster, group } = this.place
     const { topic, partition, terms } = lease
     const known = cluster.known(topic)
-    const ageMs = known === null || !this.rules.wholeTopics.has(topic) ? 0 : nowMs - known.fetchedAt
-    if (cluster.stale(topic) || ageMs > NEW_PARTITIONS_MS) this.refresher.ask(topic)
+    const ageMs = nowMs - (known?.fetchedAt ?? nowMs)
+    const isCheckDue =
+      (ageMs > NEW_PARTITIONS_MS && this.rules.wholeTopics.has(topic)) ||
+      (ageMs > IN_SYNC_CHECK_MS && this.replicas.follower(lease.owner) !== null)
+    if (cluster.stale(topic) || isCheckDue) this.refresher.ask(topic)
     // A topic that gets its first id was not recreated.
     if (known !== null && lease.topicId === ZERO_UUID) lease.topicId = known.topicId
     lease.lastLeader = cluster.leader(topic, partition)
@@ -87,12 +96,20 @@ export class Fetcher {
 
   /** Never rejects. */
   private async fetch(
-    leader: number,
+    broker: number,
     { leases, bytes: maxBytes, partitionBytes, isPartial }: FetchPlan,
   ): Promise<void> {
     const positions = leases.map((lease): Asked => {
       const { topic, topicId, partition, queue } = lease
-      return { topic, topicId, partition, next: queue.fetched.offset, epoch: queue.fetched.epoch, lease }
+      return {
+        topic,
+        topicId,
+        partition,
+        next: queue.fetched.offset,
+        epoch: queue.fetched.epoch,
+        lease,
+        fromFollower: broker !== lease.lastLeader,
+      }
     })
     const maxWaitMs = isPartial ? Math.min(PARTIAL_WAIT_MS, this.rules.maxWaitMs) : this.rules.maxWaitMs
     const rules = {
@@ -100,17 +117,32 @@ export class Fetcher {
       maxWaitMs,
       maxPartitionBytes: Math.min(partitionBytes, this.rules.maxPartitionBytes),
     }
-    this.fetching.add(leader)
+    const nowMs = this.place.cluster.world.now()
+    const rack =
+      this.rack === '' || leases.some(({ owner }) => this.replicas.isSuspended(owner, nowMs)) ? '' : this.rack
+    this.fetching.add(broker)
     for (const lease of leases) lease.isAsking = true
-    const response = await fetchRecords(this.place, { leader, positions, maxBytes }, rules).catch(
+    const response = await fetchRecords(this.place, { broker, positions, maxBytes, rack }, rules).catch(
       (error: Error) => error,
     )
     for (const lease of leases) lease.isAsking = false
-    this.fetching.delete(leader)
+    this.fetching.delete(broker)
     if (this.reading.isStopped) return
-    if (response instanceof Error) for (const lease of leases) this.retryLater(lease, response)
+    if (response instanceof Error) for (const asked of positions) this.requestFailed(asked, response)
     else this.takeAll(response, positions)
     this.reading.responded()
+  }
+
+  private requestFailed({ lease, fromFollower }: Asked, error: Error): void {
+    if (fromFollower) this.returnToLeader(lease)
+    else this.retryLater(lease, error)
+  }
+
+  private returnToLeader(lease: Lease): void {
+    const { cluster } = this.place
+    this.replicas.failed(lease.owner)
+    lease.notBefore = cluster.world.now() + backoff(cluster.retryPolicy(), lease.failures++)
+    this.refresher.ask(lease.topic)
   }
 
   private takeAll(response: FetchResponse, positions: readonly Asked[]): void {
@@ -121,8 +153,22 @@ export class Fetcher {
         const asked = open.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)
         // The queue may have been trimmed meanwhile.
         if (asked?.lease.isLive === true && asked.next === asked.lease.queue.fetched.offset)
-          this.take(asked.lease, data, asked === positions[0])
+          this.route(asked, data, asked === positions[0])
       }
+  }
+
+  /** Takes a partition's response, unless another replica must be asked. */
+  private route({ lease, fromFollower }: Asked, data: PartitionData, isFirst: boolean): void {
+    const { errorCode, divergingEpoch, preferredReadReplica } = data
+    const isValid = errorCode === ErrorCode.NONE && divergingEpoch.endOffset < 0
+    if (fromFollower) {
+      if (!isValid || preferredReadReplica >= 0) return this.returnToLeader(lease)
+      this.replicas.succeeded(lease.owner)
+    } else if (isValid && preferredReadReplica >= 0 && preferredReadReplica !== lease.lastLeader) {
+      if (!this.replicas.refer(lease.owner, preferredReadReplica)) this.returnToLeader(lease)
+      return
+    }
+    this.take(lease, data, isFirst)
   }
 
   private take(lease: Lease, data: PartitionData, isFirst: boolean): void {

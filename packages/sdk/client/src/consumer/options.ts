@@ -26,6 +26,8 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly maxWaitMs?: number
   /** Default 1: a broker responds as soon as there is a record. */
   readonly minBytes?: number
+  /** Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default: `rack` of the client. */
+  readonly rack?: string | undefined
   /** The limit for one partition in one fetch. A single larger batch is still returned whole. Default 1 MiB. */
   readonly maxPartitionBytes?: number
   /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */
@@ -57,6 +59,7 @@ export const FETCHING_DEFAULTS = {
 /** How records are fetched, with and without a group. */
 export const FETCHING = {
   maxWaitMs: optional(numberFrom(0)),
+  rack: optional(argument.text),
   minBytes: optional(numberFrom(0)),
   maxPartitionBytes: optional(numberFrom(1)),
   prefetchBytes: optional(numberFrom(1)),
@@ -66,6 +69,8 @@ export const FETCHING = {
 
 /** The names of these options in other clients. */
 export const FETCHING_ELSEWHERE = {
+  rackId: 'use rack',
+  'client.rack': 'use rack',
   maxWaitTimeInMs: 'use maxWaitMs',
   maxBytes: 'use prefetchBytes',
   maxBytesPerPartition: 'use maxPartitionBytes',

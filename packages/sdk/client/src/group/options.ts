@@ -13,7 +13,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
     DecodingOptions<K, V>,
     Pick<
       ConsumerOptions,
-      'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'prefetchBytes' | 'committedOnly' | 'onOutOfRange'
+      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'prefetchBytes' | 'committedOnly' | 'onOutOfRange'
     > {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string
@@ -61,9 +61,19 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
 export type GroupSettings = Required<
   Omit<
     GroupConsumerOptions,
-    'instanceId' | 'onRebalance' | 'onRevoke' | 'onRecreated' | 'signal' | 'key' | 'value' | 'onUndecodable' | 'commit'
+    | 'rack'
+    | 'instanceId'
+    | 'onRebalance'
+    | 'onRevoke'
+    | 'onRecreated'
+    | 'signal'
+    | 'key'
+    | 'value'
+    | 'onUndecodable'
+    | 'commit'
   >
 > & {
+  readonly rack?: string | undefined
   readonly instanceId: string | null
   /** Becomes `manual` when transactions commit the offsets. */
   commit: 'handled' | 'manual'

@@ -48,7 +48,7 @@ export class FailedBatches {
     for (const batch of others) batch.failures++
     queue.putBack(others)
     const sent = { queue, batch: first.batch }
-    if (first.outcome instanceof Error) this.handleError(sent, forTopic(queue.topic, first.outcome))
+    if (first.outcome instanceof Error) this.handleError(sent, forTopic(queue.topic, first.outcome, this.parts.cluster))
     else this.handleRejection(sent, first.outcome)
     for (const { batch } of failed) if (queue.has(batch)) this.withdrawRecords(queue, batch)
   }
@@ -160,10 +160,18 @@ export class FailedBatches {
   }
 }
 
+const ON_MSK = 'producer id (Amazon MSK with IAM also requires kafka-cluster:WriteDataIdempotently on the cluster)'
+
 /** Write permission on any topic is enough to get a producer id (KIP-679), so a producer that is denied one lacks it on its own topic. */
-function forTopic(topic: string, error: Error): Error {
+function forTopic(topic: string, error: Error, { options }: Cluster): Error {
   if (!(error instanceof AuthorizationError) || error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return error
   const { code, codeName } = error
-  const denied = error.with({ resourceType: 'topic', resourceNames: [topic], operation: 'write' })
+  const mayBeIam = error.principal === null && options.authenticator !== null
+  const denied = error.with({
+    ...(mayBeIam && { what: ON_MSK }),
+    resourceType: 'topic',
+    resourceNames: [topic],
+    operation: 'write',
+  })
   return Object.assign(denied, { code, codeName })
 }

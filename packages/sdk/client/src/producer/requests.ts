@@ -66,6 +66,7 @@ export interface RequestParts {
 export class ProduceRequests {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
+  private readonly stopLending: (() => void) | null
   private readonly options: ProducerSettings
   private readonly size: RequestSize
   private readonly ids: ProducerIds | null
@@ -86,9 +87,12 @@ export class ProduceRequests {
     this.signal = signal
     this.beforeRequest = beforeRequest
     this.pool = new ConnectionPool(cluster.options)
+    // A lookup that times out closes its connection, after which only an idempotent producer retries without duplicates.
+    this.stopLending = ids === null ? null : cluster.lend(this.pool)
   }
 
   close(): void {
+    this.stopLending?.()
     this.pool.close()
   }
 

@@ -1,4 +1,4 @@
-import { type Address, addressText, ErrorCode } from '@millrace/base'
+import { type Address, addressText, ErrorCode, MillraceError } from '@millrace/base'
 import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
 import type { Authenticator, SaslExchange } from './sasl.ts'
@@ -50,7 +50,9 @@ function refusal(code: number, mechanisms: readonly string[]): string | null {
 
 async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array) {
   try {
-    return await (challenge === undefined ? exchange.next() : exchange.next(challenge))
+    const step = await (challenge === undefined ? exchange.next() : exchange.next(challenge))
+    if (step.done === true ? challenge !== undefined : step.value instanceof Uint8Array) return step
+    throw Object.assign(new TypeError('the function sasl.exchange did not yield bytes'), { retriable: false })
   } catch (error) {
     // That of `clientCredentials` has a message and a fix of its own.
     if (error instanceof ConnectionError) throw Object.assign(error, { credentialsFailed: isFinal(error) })
@@ -62,7 +64,7 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
       cause: error,
       retriable: !isFinal(error),
       credentialsFailed: isFinal(error),
-      fix: 'Fix the password or token function in the sasl option.',
+      fix: (error instanceof MillraceError && error.fix) || 'Fix the password or token function in the sasl option.',
     })
   }
 }

@@ -5,7 +5,9 @@ import { saslFrom } from './config-sasl.ts'
 import { tlsFrom } from './config-tls.ts'
 
 /** The connection options that a properties file has. */
-export type ClientConfig = Partial<Pick<ConnectionOptions, 'bootstrap' | 'clientId' | 'tls' | 'sasl'>>
+export type ClientConfig = Partial<
+  Pick<ConnectionOptions, 'bootstrap' | 'clientId' | 'rack' | 'maxRequestBytes' | 'metadataMaxAgeMs' | 'tls' | 'sasl'>
+>
 
 /** What a reader of settings needs. An empty value is treated as unset. */
 export interface ClientSettings {
@@ -40,6 +42,7 @@ const KNOWN = new Set([
   'ssl.endpoint.identification.algorithm',
   'sasl.mechanism',
   'sasl.jaas.config',
+  'sasl.client.callback.handler.class',
   'sasl.oauthbearer.token.endpoint.url',
   'sasl.oauthbearer.scope',
   'sasl.oauthbearer.client.credentials.client.id',
@@ -47,8 +50,8 @@ const KNOWN = new Set([
 ])
 
 /**
- * Reads Kafka's client connection and security settings from a properties file or an object: `bootstrap.servers`, `client.id`,
- * `security.protocol`, `ssl.…` and `sasl.…`. Other settings are ignored. The result is for `createClient`. Rejects with `MillraceError` CONFIG_INVALID
+ * Reads Kafka's client connection and security settings from a properties file or an object: `bootstrap.servers`, `client.id`, `client.rack`,
+ * `max.request.size`, `metadata.max.age.ms`, `security.protocol`, `ssl.…` and `sasl.…`. Other settings are ignored. The result is for `createClient`. Rejects with `MillraceError` CONFIG_INVALID
  * for settings that cannot be honoured, so that no client connects less securely than its file specifies.
  */
 export async function clientConfig(source: string | Readonly<Record<string, string>>): Promise<ClientConfig> {
@@ -58,9 +61,15 @@ export async function clientConfig(source: string | Readonly<Record<string, stri
   checkKeys(settings, protocol)
   const bootstrap = settings.get('bootstrap.servers')
   const clientId = settings.get('client.id')
+  const rack = settings.get('client.rack')
+  const maxRequestBytes = wholeNumber(settings, 'max.request.size')
+  const metadataMaxAgeMs = wholeNumber(settings, 'metadata.max.age.ms')
   return {
     ...(bootstrap !== null && { bootstrap: bootstrap.split(',').map((address) => address.trim()) }),
     ...(clientId !== null && { clientId }),
+    ...(rack !== null && { rack }),
+    ...(maxRequestBytes > 0 && { maxRequestBytes }),
+    ...(metadataMaxAgeMs > 0 && { metadataMaxAgeMs }),
     ...(protocol?.endsWith('SSL') === true && { tls: await tlsFrom(settings) }),
     ...(protocol?.startsWith('SASL') === true && { sasl: saslFrom(settings) }),
   }
@@ -102,6 +111,13 @@ function settingsOf(values: Readonly<Record<string, string>>, path: string | nul
     has: (key) => Object.hasOwn(values, key),
     invalid: (key, problem, fix) => new MillraceError('CONFIG_INVALID', `${place}${key} ${problem}`, { fix }),
   }
+}
+
+/** 0 if it is unset. */
+function wholeNumber(settings: ClientSettings, key: string): number {
+  const text = settings.get(key) ?? '0'
+  if (/^\d+$/.test(text)) return Number(text)
+  throw settings.invalid(key, `cannot be ${text}`, 'Use a whole number without a unit.')
 }
 
 function checkKeys(settings: AllSettings, protocol: string | null): void {

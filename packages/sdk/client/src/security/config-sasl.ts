@@ -3,20 +3,23 @@ import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import type { ClientSettings } from './client-config.ts'
 import { clientCredentials } from './client-credentials.ts'
+import { cloudMechanism } from './config-cloud.ts'
 import type { TokenOptions } from './oauthbearer.ts'
-import type { SaslOptions } from './sasl.ts'
+import type { SaslMechanism, SaslOptions } from './sasl.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 const EXTENSION = 'extension_'
 
 /** Reads a client's `sasl.…` settings. */
-export function saslFrom(settings: ClientSettings): SaslOptions {
+export function saslFrom(settings: ClientSettings): SaslOptions | SaslMechanism {
+  const module = readModule(settings)
+  const cloud = cloudMechanism(settings, module)
+  if (cloud !== null) return cloud
   const name = settings.get('sasl.mechanism')
   const mechanism = MECHANISMS.find((one) => one === name?.toUpperCase())
-  const choices = `Use one of ${MECHANISMS.join(', ')}.`
+  const choices = `Use one of ${MECHANISMS.join(', ')}, AWS_MSK_IAM.`
   if (mechanism === undefined)
     throw settings.invalid('sasl.mechanism', name === null ? 'is missing' : `cannot be ${name}`, choices)
-  const module = readModule(settings)
   if (mechanism === 'OAUTHBEARER') return tokenFrom(settings, module)
   const [username, password] = [module?.options.get('username'), module?.options.get('password')]
   if (username && password) return { mechanism, username, password }

@@ -17,7 +17,11 @@ export interface TokenOptions {
 const SEPARATOR = '\u0001'
 
 /** SASL/OAUTHBEARER of RFC 7628. */
-export async function* oauthbearer({ token, extensions = {}, authorizationId }: TokenOptions): SaslExchange {
+export async function* oauthbearer({
+  token,
+  extensions = {},
+  authorizationId,
+}: Omit<TokenOptions, 'mechanism'>): SaslExchange {
   const value = await token()
   if (typeof value !== 'string' || value === '') throw noText('token')
   const pairs = Object.entries({ auth: `Bearer ${value}`, ...extensions }).map((pair) => pair.join('='))

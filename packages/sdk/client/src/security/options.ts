@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import type { TokenOptions } from './oauthbearer.ts'
-import type { PasswordOptions } from './sasl.ts'
+import type { PasswordOptions, SaslMechanism } from './sasl.ts'
 import type { TlsOptions } from './tls.ts'
 
 const { flag, objectOf, oneOf, optional, secret, text, valuesOf } = argument
@@ -23,7 +23,7 @@ export function refusedSecurity(name: string, value: unknown): argument.Refusal 
 }
 
 /** An ignored option inside `tls` or `sasl` could weaken the connection, or change its user. */
-function refuseUnknown(fix: string): { refusal: (name: string, value: unknown) => argument.Refusal | null } {
+export function refuseUnknown(fix: string): { refusal: (name: string, value: unknown) => argument.Refusal | null } {
   return { refusal: (_name, value) => (value === null ? null : { why: 'it would be ignored.', fix }) }
 }
 
@@ -95,6 +95,12 @@ const tokenOptions = objectOf<TokenOptions>(
   refuseUnknown('Use token, a function that returns the token as a string.'),
 )
 
+const customMechanism = objectOf<SaslMechanism>(
+  'an object',
+  { mechanism: text, exchange: { expected: 'an async generator function', fits: callback } },
+  { open: true },
+)
+
 const mechanism = objectOf<{ readonly mechanism: unknown }>(
   'an object with mechanism',
   { mechanism: oneOf('PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER') },
@@ -106,6 +112,7 @@ export const SASL_OPTION: argument.Kind = {
   fits: (value) => NONE.has(value) || mechanism.fits(value),
   parts: (value, at) => {
     if (NONE.has(value)) return
+    if ('exchange' in (value as object)) return customMechanism.parts?.(value, at)
     mechanism.parts?.(value, at)
     const isToken = (value as TokenOptions).mechanism === 'OAUTHBEARER'
     ;(isToken ? tokenOptions : passwordOptions).parts?.(value, at)

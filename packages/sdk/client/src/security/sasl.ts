@@ -18,6 +18,19 @@ export type SaslOptions = PasswordOptions | TokenOptions
 /** One SASL exchange: yields the client's messages and receives the broker's. Throws if the broker's are invalid. */
 export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 
+/** A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as the schema registry. */
+export interface SaslMechanism {
+  /** The name in the SASL handshake. */
+  readonly mechanism: string
+  /** Called for each authentication. An error before the first message is retried, unless it has `retriable: false`. */
+  readonly exchange: (broker: { readonly host: string; readonly port: number }) => SaslExchange
+}
+
+/** The password or token in the option `sasl`, which HTTP servers can check too; null if it has neither. */
+export function passwordOrToken(sasl: SaslOptions | SaslMechanism | null | undefined): SaslOptions | null {
+  return typeof sasl !== 'object' || sasl === null || 'exchange' in sasl ? null : sasl
+}
+
 /** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
 export interface Authenticator {
   readonly mechanism: string
@@ -29,8 +42,14 @@ export interface Authenticator {
   begin(broker: Address): SaslExchange
 }
 
-export function authenticatorOf(options: SaslOptions): Authenticator {
+export function authenticatorOf(options: SaslOptions | SaslMechanism): Authenticator {
   const rejections = new Rejections()
+  if ('exchange' in options) {
+    const begin = async function* ({ host, port }: Address): SaslExchange {
+      yield* options.exchange({ host, port })
+    }
+    return { mechanism: options.mechanism, name: `with ${options.mechanism}`, rejections, user: () => null, begin }
+  }
   const { mechanism } = options
   if (mechanism !== 'OAUTHBEARER') {
     const { username } = options

@@ -80,3 +80,16 @@ describe('a producer and its connections', () => {
     expect(await within(1_000, both)).toMatchObject([[{ offset: 0 }], { done: false }])
   })
 })
+
+it('lookups use the idle connections of a producer instead of opening more', async () => {
+  await using cluster = await FakeCluster.with('orders', 3, 3)
+  const producer = cluster.client().producer()
+  await producer.sendAll([0, 1, 2].map((partition) => ({ topic: 'orders', partition, value: 'x' })))
+  const opened = cluster.connections
+  for (let round = 0; round < 3; round++) {
+    cluster.time.skip(300_000)
+    await producer.send({ topic: 'orders', key: 'k', value: 'x' })
+  }
+  expect(new Set(cluster.seen.filter(({ api }) => api === 'Metadata').map(({ broker }) => broker)).size).toBe(3)
+  expect(cluster.connections).toBe(opened)
+})

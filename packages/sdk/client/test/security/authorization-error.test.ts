@@ -56,7 +56,7 @@ test('the principal is the SASL user, the subject of the token or of the certifi
   const tls = tlsConnector({ cert, key })
   const withToken = async (token: string): Promise<string | null> => {
     const authenticator = authenticatorOf({ mechanism: 'OAUTHBEARER', token: () => token })
-    await authenticator.begin().next()
+    await authenticator.begin({ host: 'broker', port: 9092 }).next()
     return principal({ authenticator, tls })
   }
   const authenticator = authenticatorOf({ mechanism: 'PLAIN', username: 'ann', password: 'p' })
@@ -76,7 +76,7 @@ test('the principal of a token is in the claim that the properties name', async 
   })
   const token = (): string => `e30.${Buffer.from('{"sub":"5f0c","azp":"desk"}').toString('base64url')}.`
   const authenticator = authenticatorOf({ ...sasl, mechanism: 'OAUTHBEARER', token })
-  await authenticator.begin().next()
+  await authenticator.begin({ host: 'broker', port: 9092 }).next()
   expect(principal({ authenticator, tls: null })).toBe('User:desk')
 })
 

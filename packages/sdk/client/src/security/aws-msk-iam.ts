@@ -1,0 +1,127 @@
+import { argument, MillraceError } from '@millrace/base'
+import { check, nonEmpty } from '../options.ts'
+import { PROCESS } from '../process-world.ts'
+import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
+import { oauthbearer } from './oauthbearer.ts'
+import { refuseUnknown } from './options.ts'
+import type { SaslMechanism } from './sasl.ts'
+
+const { objectOf, optional } = argument
+
+/** An AWS access key. */
+export interface AwsCredentials {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken?: string | undefined
+}
+
+/** Options of `awsMskIam`. Without `profile`, `roleArn` or `credentials`, the default credentials of the AWS SDK are used. */
+export interface AwsMskIamOptions {
+  /** Default: the region in the broker's host name, then `AWS_REGION` or `AWS_DEFAULT_REGION`. */
+  readonly region?: string | undefined
+  readonly profile?: string | undefined
+  /** A role that is assumed with the default credentials. */
+  readonly roleArn?: string | undefined
+  readonly roleSessionName?: string | undefined
+  /** An access key, or a credential provider of the AWS SDK. */
+  readonly credentials?: AwsCredentials | (() => Promise<AwsCredentials>) | undefined
+}
+
+interface SignedToken {
+  readonly token: string
+  /** In milliseconds since 1970. */
+  readonly expiryTime: number
+}
+
+/** The functions of `aws-msk-iam-sasl-signer-js`. */
+export type Signer = Readonly<
+  Record<
+    `generateAuthToken${'' | 'FromProfile' | 'FromRole' | 'FromCredentialsProvider'}`,
+    (options: object) => Promise<SignedToken>
+  >
+>
+
+const OPTIONS = objectOf<AwsMskIamOptions>(
+  'an options object',
+  {
+    region: optional(nonEmpty),
+    profile: optional(nonEmpty),
+    roleArn: optional(nonEmpty),
+    roleSessionName: optional(nonEmpty),
+    credentials: optional({
+      expected: '{ accessKeyId, secretAccessKey }, or a function that returns them',
+      fits: (value) => typeof value === 'function' || isAccessKey(value),
+      secret: true,
+    }),
+  },
+  refuseUnknown('Use region, profile, roleArn, roleSessionName or credentials.'),
+)
+
+/** Connections share a token for this long, so that they do not all ask AWS for credentials. */
+const REUSE_MS = 30_000
+const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
+
+/**
+ * IAM authentication for Amazon MSK, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options, and if the package
+ * `aws-msk-iam-sasl-signer-js` is not installed.
+ */
+export function awsMskIam(options: AwsMskIamOptions = {}): SaslMechanism {
+  check('awsMskIam', OPTIONS, options)
+  if ([options.profile, options.roleArn, options.credentials].filter((one) => one !== undefined).length > 1)
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      'IAM authentication takes only one of a profile, a role and an access key',
+      {
+        fix: 'To assume a role with particular credentials, define a profile with role_arn and source_profile.',
+      },
+    )
+  return iamMechanism(loadCloudPackage('aws-msk-iam-sasl-signer-js') as Signer, options)
+}
+
+export function iamMechanism(signer: Signer, options: AwsMskIamOptions): SaslMechanism {
+  let last: { readonly region: string; readonly signed: Promise<SignedToken>; untilMs: number } | null = null
+  const token = async (host: string): Promise<string> => {
+    const region = options.region ?? defaultRegion(host)
+    const nowMs = PROCESS.wallMs()
+    if (last?.region !== region || nowMs >= last.untilMs)
+      last = { region, signed: sign(signer, { ...options, region }), untilMs: nowMs + REUSE_MS }
+    const current = last
+    try {
+      const signed = await current.signed
+      current.untilMs = Math.min(current.untilMs, signed.expiryTime - REUSE_MS)
+      return signed.token
+    } catch (error) {
+      current.untilMs = 0
+      throw tokenFailure('AWS', error, 'Check the AWS credentials of this process: aws sts get-caller-identity.')
+    }
+  }
+  return { mechanism: 'OAUTHBEARER', exchange: ({ host }) => oauthbearer({ token: () => token(host) }) }
+}
+
+function sign(
+  signer: Signer,
+  { region, profile, roleArn, roleSessionName, credentials }: AwsMskIamOptions,
+): Promise<SignedToken> {
+  if (credentials !== undefined) {
+    const awsCredentialsProvider = typeof credentials === 'function' ? credentials : async () => credentials
+    return signer.generateAuthTokenFromCredentialsProvider({ region, awsCredentialsProvider })
+  }
+  if (profile !== undefined) return signer.generateAuthTokenFromProfile({ region, awsProfileName: profile })
+  const session = { region, awsRoleSessionName: roleSessionName }
+  return roleArn === undefined
+    ? signer.generateAuthToken(session)
+    : signer.generateAuthTokenFromRole({ ...session, awsRoleArn: roleArn })
+}
+
+function defaultRegion(host: string): string {
+  const region = BROKER_REGION.exec(host)?.[1] || process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION']
+  if (region) return region
+  throw new MillraceError('CONFIG_INVALID', `the AWS region of ${host} is unknown`, {
+    fix: 'Set AWS_REGION, the option region of awsMskIam, or awsRegion in sasl.jaas.config.',
+  })
+}
+
+function isAccessKey(value: unknown): boolean {
+  const { accessKeyId, secretAccessKey } = (value ?? {}) as Partial<AwsCredentials>
+  return nonEmpty.fits(accessKeyId) && nonEmpty.fits(secretAccessKey)
+}
