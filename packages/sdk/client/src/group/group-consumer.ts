@@ -256,12 +256,13 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /** Stops delivering records of a partition until `resume`; it stays assigned to this member. */
   pause(place: TopicPartition): void {
-    this.reading.assigned(place).isPaused = true
+    if (!this.reading.isClosed) this.reading.assigned(place).isPaused = true
     this.reading.changed()
   }
 
+  /** Like `pause`, it does nothing once the consumer is closed, because it is often called from a timer. */
   resume(place: TopicPartition): void {
-    this.reading.assigned(place).isPaused = false
+    if (!this.reading.isClosed) this.reading.assigned(place).isPaused = false
     this.reading.changed()
   }
 

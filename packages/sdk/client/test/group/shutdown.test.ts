@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { OffsetCommitApi } from '@millrace/protocol'
 import { encodeBatch, encodeMarker } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
@@ -150,6 +151,8 @@ describe('the timeout of a close', () => {
     await group.heartbeats(1)
     cluster.time.skip(31_000)
     expect(signal.aborted).toBe(isAborted)
+    await nextTurn()
+    expect(() => consumer.resume({ topic: TOPIC, partition: 0 })).not.toThrow()
   })
 
   it('also applies to the last commit, instead of the retry timeout', async () => {
