@@ -52,7 +52,9 @@ const cli = program(USAGE, {
 })
 
 function startTestCluster(options: TestClusterOptions): Promise<Cluster> {
-  return createTestCluster({ ...options, nodes: cli.whole('nodes', 1), properties: PROGRAM_PROPERTIES })
+  // MSK's imitation limits new connections. With its usual sessions of 3 s, five applications can do little but reconnect.
+  const properties = { ...PROGRAM_PROPERTIES, 'connections.max.reauth.ms': '10000' }
+  return createTestCluster({ ...options, nodes: cli.whole('nodes', 1), properties })
 }
 
 async function startKafka(): Promise<Cluster> {

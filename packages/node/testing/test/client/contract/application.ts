@@ -83,8 +83,13 @@ export class Application {
         'the offsets are stable',
         async () => !(await groups.markedOffsets([this.name])).flat().some(({ isPending }) => isPending),
       )
+    const latest = this.mode === 'Queue' ? (await this.client.admin.offsets(this.name, partition)).latest : 0
     const offsets = await (this.mode === 'Queue' ? shareGroups : groups).offsets(this.name)
-    return Math.max(0, offsets.find((one) => one.partition === partition)?.offset ?? 0)
+    const found = offsets.find((one) => one.partition === partition)
+    if (found === undefined) return 0
+    // Apache Kafka's start offset of a share group can stay behind records that are finished.
+    if (!('lag' in found) || found.lag !== 0) return Math.max(0, found.offset)
+    return Math.max(found.offset, latest)
   }
 
   untilCommitted(offset: number): Promise<void> {
