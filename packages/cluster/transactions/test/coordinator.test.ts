@@ -126,7 +126,7 @@ describe('a transactional id', () => {
     expect(coordinator.init(old).error).toBe(PRODUCER_FENCED)
   })
 
-  test.each([true, false])('is fenced in all later epochs once it is retired (decided: %s)', (commit) => {
+  test.each([true, false])('needs a new id in all later epochs once it is retired (decided: %s)', (commit) => {
     const coordinator = new Coordinator()
     const old = coordinator.init()
     coordinator.add(old)
@@ -136,9 +136,11 @@ describe('a transactional id', () => {
     expect(coordinator.retire(old)).toBe(NONE)
     for (const producerEpoch of [0, 1, 2, 3]) {
       expect(coordinator.add({ ...old, producerEpoch })).not.toBe(NONE)
-      expect(coordinator.init({ ...old, producerEpoch }).error).toBe(PRODUCER_FENCED)
+      expect(coordinator.end({ ...old, producerEpoch }, true).error).not.toBe(NONE)
     }
-    const young = coordinator.init()
+    const young = coordinator.init({ ...old, producerEpoch: 3 })
+    expect(young.producerId).not.toBe(old.producerId)
+    expect(coordinator.init({ ...old, producerEpoch: 2 }).error).toBe(PRODUCER_FENCED)
     expect([coordinator.retire(old), coordinator.add(young)]).toEqual([NONE, NONE])
   })
 

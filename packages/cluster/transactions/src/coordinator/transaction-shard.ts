@@ -235,19 +235,13 @@ class Shard implements TransactionShard {
     return identityOf(transaction)
   }
 
-  /** After a restore a producer can be any number of epochs ahead of this state, so only another producer id fences it. */
+  /** After a restore a producer can be any number of epochs ahead of this state, so its id expires. If it still runs, it then gets a new one. */
   private retire(request: RetireProducer, out: Out): ErrorCode {
     const transaction = this.all.get(request.transactionalId)
     if (transaction?.producerId !== request.producerId) return ErrorCode.NONE
     if (transaction.log.status === Ongoing) this.prepare(transaction, ABORT_AND_FENCE, out)
     if (transaction.isOpen) return ErrorCode.CONCURRENT_TRANSACTIONS
-    const producerId = this.host.takeProducerId()
-    if (producerId === null) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    this.change(
-      transaction,
-      { ...NEW_STATE, producerId, replacedEpoch: -1, timeoutMs: transaction.timeoutMs, lastUpdateMs: out.dateMs },
-      out,
-    )
+    out.record({ transactionalId: request.transactionalId, state: null })
     return ErrorCode.NONE
   }
 
