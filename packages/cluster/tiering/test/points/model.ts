@@ -1,0 +1,214 @@
+import { Draw, IoError, type ObjectCall, type ObjectDone, type ObjectStore, type Timers, ZERO_UUID } from '@millrace/base'
+import { createImage } from '@millrace/metadata'
+import { baseOffset, encodeBatch, encodeGap, leaderEpoch, nextOffset, readRecords, splitBatches } from '@millrace/records'
+import { MemoryLogger, SeededRandom } from '@millrace/runtime'
+import { expect } from 'vitest'
+import { type BrokerCall, Bucket, checkPoint, type CutCalls, expirePoints, type ListedPoint, type LogNote, type LogRange, openPoint, PackWriter, PointWriter, readLogs, uploadRanges } from '../../src/index.ts'
+
+export const MINUTE_MS = 60_000
+
+interface Entry {
+  readonly epoch: number
+  /** Null once compaction has removed it. */
+  record: { readonly key: string; readonly value: string | null } | null
+}
+
+/** A log with one record at each offset. */
+export class ModelLog {
+  readonly entries: Entry[] = []
+  readonly partition: number
+  readonly isCompacted: boolean
+  start = 0
+  epoch = 0
+  private purgedEnd = 0
+  private cleanedEnd = 0
+
+  constructor(partition: number, isCompacted: boolean) {
+    this.partition = partition
+    this.isCompacted = isCompacted
+  }
+
+  append(key: number, value: string | null): void {
+    this.entries.push({ epoch: this.epoch, record: { key: String(key), value } })
+  }
+
+  elect(lostRecords: number): void {
+    this.epoch++
+    this.entries.length = Math.max(this.start, this.cleanedEnd, this.entries.length - lostRecords)
+  }
+
+  /** Also purges the tombstones that an earlier pass has seen. */
+  compact(): void {
+    const latest = new Map(this.entries.map(({ record }, offset) => [record?.key, offset]))
+    for (const [offset, entry] of this.entries.entries()) {
+      if (latest.get(entry.record?.key) !== offset) entry.record = null
+      if (entry.record?.value !== null || offset >= this.cleanedEnd) continue
+      entry.record = null
+      this.purgedEnd = offset + 1
+    }
+    this.cleanedEnd = this.entries.length
+  }
+
+  batch(offset: number): Uint8Array {
+    const { epoch, record } = this.entries[offset] as Entry
+    const header = { baseOffset: offset, leaderEpoch: epoch }
+    if (record !== null) {
+      const value = record.value === null ? null : Buffer.from(record.value)
+      return encodeBatch([{ key: Buffer.from(record.key), value, timestamp: 1 }], header)
+    }
+    let lastOffset = offset
+    while (this.entries[lastOffset + 1]?.record === null && this.entries[lastOffset + 1]?.epoch === epoch) lastOffset++
+    return encodeGap({ ...header, lastOffset })
+  }
+
+  note(): LogNote {
+    const { entries, partition, start, purgedEnd, isCompacted } = this
+    return {
+      topicId: ZERO_UUID,
+      partition,
+      startOffset: start,
+      tailOffset: start,
+      endOffset: entries.length,
+      head: null,
+      leaderEpoch: this.epoch,
+      epochs: entries.flatMap(({ epoch }, at) => (epoch === entries[at - 1]?.epoch ? [] : [{ epoch, startOffset: at }])),
+      purgedEnd,
+      localBytes: 200 * (entries.length - start),
+      isCompacted,
+    }
+  }
+
+  /** What a reader of these entries ends up with. */
+  content(entries = this.entries.slice(this.start)): string {
+    if (!this.isCompacted) return JSON.stringify(entries)
+    const values = new Map(entries.map(({ record }) => [record?.key, record?.value ?? null]))
+    return `${entries.length} ${[...values].flatMap(([key, value]) => (value === null ? [] : [`${key}=${value}`])).sort().join()}`
+  }
+}
+
+/** Runs at once whatever is due later. */
+const timers: Timers = {
+  after: (_, run) => {
+    queueMicrotask(run)
+    return { cancel: () => undefined }
+  },
+  endOfTurn: queueMicrotask,
+}
+
+/** Logs, their taker and a store whose writes and removals may fail, before or after they take effect. */
+export class Model {
+  readonly logs: ModelLog[] = []
+  readonly objects = new Map<string, Uint8Array>()
+  readonly bucket = new Bucket(this.store(), { timers })
+  readonly draw: Draw
+  failurePercent = 0
+  nowMs = 0
+  requests = 0
+  uploadedBytes = 0
+  private owner = { counter: 1, token: ZERO_UUID }
+  private readonly random: SeededRandom
+  private writer: PointWriter
+  /** The content of each log, by the time of the cut. */
+  private readonly cuts = new Map<number, readonly string[]>()
+
+  constructor(seed: number) {
+    this.random = new SeededRandom(`points ${seed}`)
+    this.draw = new Draw(this.random)
+    this.writer = this.restart()
+  }
+
+  restart(): PointWriter {
+    return (this.writer = new PointWriter(this.bucket, { random: this.random, log: new MemoryLogger() }, this.owner))
+  }
+
+  changeOwner(): void {
+    this.owner = { ...this.owner, counter: this.owner.counter + 1 }
+    this.restart()
+  }
+
+  async take(): Promise<ListedPoint> {
+    const { writer } = this
+    const takenMs = (this.nowMs += MINUTE_MS)
+    this.cuts.set(takenMs, this.logs.map((log) => log.content()))
+    const notes = this.logs.map((log) => log.note())
+    await writer.open()
+    const { fresh, moved } = await this.bucket.inTurns(writer.plan(notes))
+    const stored = (bytes: number): void => void (this.uploadedBytes += bytes)
+    for (const ranges of [fresh, moved])
+      await uploadRanges({ call: this.broker(), writer, brokerId: 1, cut: ZERO_UUID, check: () => undefined, stored }, ranges)
+    return writer.write({ takenMs, notes, retention: {}, imageParts: createImage().snapshotParts() })
+  }
+
+  async collect(retentionMs: number): Promise<void> {
+    await expirePoints(this.bucket, { owner: this.owner, retentionMs, ageMs: (wallMs) => this.nowMs - wallMs })
+    await this.writer.open()
+    await this.writer.verify()
+  }
+
+  /** Reads the point, and compares it with its cut. */
+  async check(listed: ListedPoint): Promise<void> {
+    const point = await openPoint(this.bucket, listed)
+    expect(await checkPoint(this.bucket, point)).toEqual([])
+    const read = point.logs.map((): Entry[] => [])
+    for await (const { log, batches } of readLogs(this.bucket, point, point.logs))
+      for (const batch of splitBatches(batches)) {
+        const entries = read[log.partition] ?? []
+        if (baseOffset(batch, 0) !== log.tailOffset + entries.length) throw new Error('the batches are not contiguous')
+        const [first] = readRecords(batch, 0)
+        const record = first === undefined ? null : { key: text(first.key) ?? '', value: text(first.value) }
+        while (log.tailOffset + entries.length < nextOffset(batch, 0)) entries.push({ epoch: leaderEpoch(batch, 0), record })
+      }
+    expect(read.map((entries, at) => this.logs[at]?.content(entries))).toEqual(this.cuts.get(point.takenMs))
+  }
+
+  private broker(): BrokerCall<CutCalls> {
+    const packs = new Map<string, PackWriter>()
+    const call = (_: number, method: string, request: { pack: string; key: string; ranges: LogRange[] }): Promise<unknown> => {
+      const pack = packs.get(request.pack) ?? new PackWriter(request.pack)
+      packs.set(request.pack, pack)
+      if (method === 'store') return this.bucket.put(request.key, pack.content)
+      return pack.fill(request.ranges, ({ partition, from }) => Promise.resolve([(this.logs[partition] as ModelLog).batch(from)]))
+    }
+    return call as BrokerCall<CutCalls>
+  }
+
+  private store(): ObjectStore {
+    const answer = <T>(done: ObjectDone<T>, error: IoError | null, value: T): ObjectCall => {
+      this.requests++
+      return timers.after(0, () => done(error, value))
+    }
+    const change = (done: ObjectDone<void>, apply: () => unknown): ObjectCall => {
+      const fails = this.draw.chance(this.failurePercent)
+      if (!fails || this.draw.chance(50)) apply()
+      return answer(done, fails ? new IoError('EOTHER', '', 'injected') : null, undefined)
+    }
+    const put: ObjectStore['put'] = (key, bytes, done) => {
+      expect(this.objects.has(key)).toBe(false)
+      return change(done, () => this.objects.set(key, bytes))
+    }
+    return {
+      url: 'model',
+      put,
+      upload: (key, source, done) => {
+        const pull = (parts: readonly Uint8Array[]): void =>
+          source((_, more) => (more === null ? put(key, Buffer.concat(parts), done) : pull([...parts, ...more])))
+        return timers.after(0, () => pull([]))
+      },
+      get: (key, range, done) => {
+        const bytes = this.objects.get(key)?.subarray(range?.at, range === null ? undefined : range.at + range.bytes)
+        return answer(done, bytes === undefined ? new IoError('ENOENT', key, 'missing') : null, bytes as Uint8Array)
+      },
+      list: ({ prefix }, done) => {
+        const objects = [...this.objects].flatMap(([key, { length }]) => (key.startsWith(prefix) ? [{ key, bytes: length }] : []))
+        return answer(done, null, { objects: objects.toReversed(), folders: [], cursor: null })
+      },
+      remove: (key, done) => change(done, () => this.objects.delete(key)),
+      abortUploads: (_prefix, _ageMs, done) => answer(done, null, undefined),
+      close: () => undefined,
+    }
+  }
+}
+
+function text(bytes: Uint8Array | null): string | null {
+  return bytes === null ? null : Buffer.from(bytes).toString()
+}

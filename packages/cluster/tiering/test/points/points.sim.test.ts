@@ -1,0 +1,102 @@
+import { IoError, overrideLimits } from '@millrace/base'
+import { expect, inject, it } from 'vitest'
+import { listPoints, openPoint } from '../../src/index.ts'
+import { MINUTE_MS, Model, ModelLog } from './model.ts'
+
+const first = Number(process.env['MILLRACE_SEED'] ?? 1)
+const seeds = Array.from({ length: 12 * inject('depth') }, (_, at) => first + at)
+
+function change({ draw, logs }: Model): void {
+  const log = draw.pick(logs)
+  const kind = draw.weighted({ append: 12, compact: 4, elect: 1, electUncleanly: 1, trim: 1 })
+  if (kind === 'append')
+    for (let left = draw.between(1, 4); left > 0; left--)
+      log.append(draw.between(0, 9), draw.chance(25) ? null : String(draw.between(0, 1e6)).repeat(draw.pick([1, 20])))
+  else if (kind === 'trim') log.start = draw.between(log.start, log.entries.length)
+  else if (kind !== 'compact') log.elect(kind === 'elect' ? 0 : draw.between(1, 4))
+  else if (log.isCompacted) log.compact()
+}
+
+function ignoreInjected(error: unknown): void {
+  if (!(error instanceof IoError) || !['EOTHER', 'EAGAIN'].includes(error.code)) throw error
+}
+
+function modelWithLogs(count: number): Model {
+  const model = new Model(1)
+  for (let partition = 0; partition < count; partition++) model.logs.push(new ModelLog(partition, false))
+  for (const log of model.logs) log.append(0, 'first')
+  return model
+}
+
+it.each(seeds)('each kept point has the content of its cut, and no garbage stays, seed %i', async (seed) => {
+  using _ = overrideLimits({ packBytes: 8192, unbasedPointBytes: seed % 3 === 0 ? 65_536 : 0 })
+  const model = new Model(seed)
+  const { draw, bucket, logs } = model
+  const retentionMs = draw.pick([0, 2, 5]) * MINUTE_MS
+  const taken: number[] = []
+  model.failurePercent = draw.pick([0, 10, 30])
+  for (let round = 0; round < 50; round++) {
+    if (round % 12 === 0) logs.push(new ModelLog(logs.length, logs.length % 2 === 0))
+    for (let left = draw.between(0, 10); left > 0; left--) change(model)
+    if (draw.chance(10)) model.restart()
+    if (draw.chance(3)) model.changeOwner()
+    await model.take().then(({ takenMs }) => taken.push(takenMs), ignoreInjected)
+    if (draw.chance(70)) continue
+    await model.collect(retentionMs).catch(ignoreInjected)
+    const points = await listPoints(bucket)
+    for (const point of points) await model.check(point)
+    const horizonMs = model.nowMs - retentionMs
+    expect(points.map(({ takenMs }) => takenMs)).toEqual(expect.arrayContaining(taken.filter((ms) => ms >= horizonMs)))
+    if (taken.some((ms) => ms <= horizonMs)) expect(points[0]?.takenMs).toBeLessThanOrEqual(horizonMs)
+  }
+  model.failurePercent = 0
+  model.restart()
+  const newest = await model.take()
+  model.nowMs += 365 * 1440 * MINUTE_MS
+  await model.collect(retentionMs)
+  expect(await listPoints(bucket)).toEqual([newest])
+  await model.check(newest)
+  const used = new Set((await openPoint(bucket, newest)).logs.flatMap(({ extents }) => extents.map(({ pack }) => pack)))
+  expect([...model.objects.keys()].filter((key) => key.endsWith('.pack'))).toHaveLength(used.size)
+  expect(model.objects.size).toBeLessThanOrEqual(used.size + 2)
+})
+
+it('keeps chains short, and reads each pack once', async () => {
+  const model = modelWithLogs(3)
+  for (let round = 0; round < 200; round++) {
+    await model.take()
+    for (const log of model.logs) log.append(0, 'later')
+    if (round % 10 === 0) await model.collect(0)
+  }
+  const point = await openPoint(model.bucket, await model.take())
+  for (const { extents } of point.logs) expect(extents.length).toBeLessThan(25)
+  expect(model.uploadedBytes).toBeLessThan(5 * point.logs.reduce((sum, { bytes }) => sum + bytes, 0))
+  model.requests = 0
+  await model.check(point)
+  expect(model.requests).toBe(2 + new Set(point.logs.flatMap(({ extents }) => extents.map(({ pack }) => pack))).size)
+})
+
+it('does not let a small log keep the pack of a large one that has expired', async () => {
+  const model = modelWithLogs(2)
+  const large = model.logs[1] as ModelLog
+  large.append(0, 'x'.repeat(100_000))
+  for (let round = 0; round < 4; round++) {
+    await model.check(await model.take())
+    large.start = large.entries.length
+    await model.collect(0)
+  }
+  expect(Buffer.concat([...model.objects.values()]).length).toBeLessThan(2000)
+})
+
+it.each(['.pack', '.point', '.base'])('detects a changed byte in a %s, and replaces the object once it is removed', async (suffix) => {
+  using _ = overrideLimits({ unbasedPointBytes: 0 })
+  const model = modelWithLogs(2)
+  await model.take()
+  const point = await model.take()
+  const [key, bytes] = [...model.objects].findLast(([name]) => name.endsWith(suffix)) ?? expect.unreachable()
+  model.objects.set(key, bytes.with(14, (bytes[14] ?? 0) ^ 1))
+  await expect(model.check(point)).rejects.toMatchObject({ code: 'EIO', path: key })
+  model.objects.delete(key)
+  model.restart()
+  await model.check(await model.take())
+})
