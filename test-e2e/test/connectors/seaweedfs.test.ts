@@ -25,6 +25,8 @@ describe.skipIf(!CAN_INSTALL)('SeaweedFS', () => {
         'remote.log.owner.lease.ms': '2000',
         'remote.log.manager.task.interval.ms': '100',
         'remote.log.sweep.interval.ms': '1000',
+        'backup.interval.ms': '500',
+        'backup.retention.ms': '0',
         'remote.log.roll.ms': '100',
         'remote.log.request.timeout.ms': '5000',
       },

@@ -311,6 +311,7 @@ export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter(
 /** Sets of settings that Apache Kafka does not know, or only since 4.4. */
 const EXTENSIONS: readonly (readonly string[])[] = [
   MIRROR_SETTINGS,
+  ['backup.enable'],
   ['errors.deadletterqueue.group.enable'],
   ['max.decompressed.message.bytes'],
   ['remote.copy.lag.bytes'],

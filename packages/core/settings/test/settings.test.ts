@@ -45,7 +45,7 @@ describe('the declarations', () => {
       'unclean.leader.election.enable': 'false',
     })
     // Kafka has 37, and copies of other clusters four more.
-    expect(TOPIC_KEYS.size).toBe(41)
+    expect(TOPIC_KEYS.size).toBe(42)
   })
 
   test('every broker setting with the default of a topic setting exists', () => {

@@ -14,6 +14,8 @@ const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128Mi
 --local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
 --cache    each broker's cache on disk; a replay comes from the bucket only if this and the 64 MiB in memory are well below a third of --bytes
 --rate     the bytes that are written per second`
+/** `backup-cost` measures restore points. */
+const NO_POINTS = 'backup.interval.ms=86400000'
 const { values, say } = program(USAGE, {
   bytes: '5GB',
   local: null,
@@ -34,7 +36,7 @@ async function main(): Promise<boolean> {
   const bytes = size('bytes')
   const localBytes = values.local === undefined ? Math.min(200e6, bytes / 10) : size('local')
   const plan = { bytes, localBytes, bytesPerSecond: size('rate'), say }
-  await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`])
+  await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
   cleanAtSignal(() => site.cluster.stop())
   const results = await measure(site, plan)
   say(`\n${report(results)}`)

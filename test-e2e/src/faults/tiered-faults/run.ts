@@ -14,7 +14,12 @@ const TOPICS = [
   { name: 'expiring', partitions: 1, retentionBytes: 4 * SEGMENT_BYTES },
 ]
 
-export const SETTINGS = ['remote.log.sweep.interval.ms=2000', 'auto.leader.rebalance.enable=false']
+export const SETTINGS = [
+  'remote.log.sweep.interval.ms=2000',
+  'backup.interval.ms=1000',
+  'backup.retention.ms=0',
+  'auto.leader.rebalance.enable=false',
+]
 
 export interface Outcome {
   readonly acknowledged: number

@@ -242,6 +242,9 @@ export class Backups {
       await taker.collectGarbage()
       this.collectionFailure = null
     } catch (error) {
+      // Whatever keeps points from being taken is reported already.
+      if (this.collectionFailure === null && this.failure === null)
+        this.world.log.warn({ error }, 'cannot remove expired restore points; retrying')
       this.failures++
       this.collectionFailure = `cannot remove expired restore points: ${(error as Error).message}`
     }

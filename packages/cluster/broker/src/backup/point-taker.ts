@@ -16,6 +16,7 @@ import {
   type KeptHeads,
   oldestHeads,
   type Owner,
+  POINTS_FOLDER,
   PointWriter,
   type References,
 } from '@millrace/tiering'
@@ -25,6 +26,7 @@ import { ClusterCut } from './cluster-cut.ts'
 import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrokers } from './coverage.ts'
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
+const UNFINISHED_MS = 3_600_000
 const HEADS_PER_CALL = 1000
 const PROTECTION_ENDS =
   'the store has refused writes for longer than backup.retention.ms; deleted records of tiered topics are now removed although the newest restore point has them'
@@ -69,7 +71,8 @@ export class PointTaker {
       const marks = await this.prepare(brokers, { coversAll })
       const isSame = marks.length === this.marks.length && marks.every((mark, at) => mark === this.marks[at])
       if (isRequested) await this.writer.verify()
-      const point = isSame && !isRequested && !this.writer.needsPoint ? null : await this.write(brokers, { coversAll })
+      const point =
+        isSame && !isRequested && this.writer.newest !== null ? null : await this.write(brokers, { coversAll })
       this.marks = marks
       this.refusedSinceUs = null
       return point
@@ -89,13 +92,18 @@ export class PointTaker {
     const corrected = clock.timestampCorrection()
     const ageMs = (takenMs: number): number =>
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
-    const kept = await expirePoints(bucket, { owner, retentionMs, ageMs })
+    const kept = await expirePoints(bucket, { owner, retentionMs, ageMs }).catch((error: unknown) => {
+      if (['EIO', 'ENOENT'].includes(BackupError.from(error).code)) this.writer.distrustNewest()
+      throw error
+    })
     // Otherwise the newest point would keep a full store full, and so prevent its own successor.
     const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
     if (isStuck) this.world.log.warn({ url: bucket.url }, PROTECTION_ENDS)
     await this.protect(isStuck ? [] : kept)
     await this.writer.open()
     await this.writer.verify()
+    // This needs a permission of its own, and the bucket's lifecycle rules do the same.
+    await bucket.abortUploads(POINTS_FOLDER, UNFINISHED_MS).catch(() => undefined)
     if (refusedSinceUs === null) return
     await this.writer.removeAbandoned((topicId) => {
       const topic = image.topics.get(topicId)

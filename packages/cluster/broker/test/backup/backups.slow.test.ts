@@ -60,7 +60,9 @@ class Site {
   async values(): Promise<string> {
     const point = (await this.points()).at(-1) ?? expect.unreachable()
     const read = await this.settle(Array.fromAsync(readLogs(this.bucket, point, point.logs)))
-    const records = read.flatMap(({ batches }) => [...splitBatches(batches)].flatMap((batch) => [...readRecords(batch, 0)]))
+    const records = read.flatMap(({ batches }) =>
+      [...splitBatches(batches)].flatMap((batch) => [...readRecords(batch, 0)]),
+    )
     return records.map(({ value }) => String.fromCharCode(value?.[0] ?? 0)).join('')
   }
 }
@@ -137,7 +139,9 @@ it('covers the untiered topics of an upgraded cluster only when its operator say
   const site = await Site.with(TIERED)
   const { cluster } = site
   await cluster.topic('u', [[1]])
-  cluster.controller.commit([{ name: 'config', value: { resourceKind: 4, resourceName: 'founding', name: 'backups', value: null } }])
+  cluster.controller.commit([
+    { name: 'config', value: { resourceKind: 4, resourceName: 'founding', name: 'backups', value: null } },
+  ])
   await cluster.pass(50)
   expect(await site.take()).toMatchObject({ partitions: 1, uncoveredTopics: 1 })
   cluster.set(ALL_BROKERS, 'log.backup.enable', 'true')
@@ -171,28 +175,34 @@ it('does not compact a value of the cut away before it is uploaded', async () =>
   await cluster.reaches(() => log.inspection.cleanedEnd === 3)
 })
 
-it.each(['records', 'topic', 'tier', 'records, with a restart'])('keeps tiered objects until their points expire: deleted %s', async (what) => {
-  const site = await Site.with(TIERED, { broker: QUICK })
-  const { cluster } = site
-  await cluster.write(7)
-  await cluster.reaches(() => cluster.head.endOffset === 12)
-  await site.take()
-  expect(await site.values()).toBe('ab')
-  const { leader, manifest, head } = cluster
-  const keys = [head.manifest ?? '', ...manifest.segments.map(({ name }) => name)].map((name) => objectKey(leader, name))
-  if (what === 'topic') cluster.controller.deleteTopic('t')
-  else if (what === 'tier') await cluster.configure({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
-  else await cluster.answer((done) => leader.deleteRecords(12, done))
-  await cluster.pass(2000)
-  if (what.endsWith('restart')) {
-    await cluster.stop(1)
-    cluster.start(1)
-    site.enable(1)
-  }
-  await cluster.pass(7000)
-  expect(cluster.keys).toEqual(expect.arrayContaining(keys))
-  await cluster.reaches(() => !keys.some((key) => cluster.keys.includes(key)))
-})
+it.each(['records', 'topic', 'tier', 'records, with a restart'])(
+  'keeps tiered objects until their points expire: deleted %s',
+  async (what) => {
+    const site = await Site.with(TIERED, { broker: QUICK })
+    const { cluster } = site
+    await cluster.write(7)
+    await cluster.reaches(() => cluster.head.endOffset === 12)
+    await site.take()
+    expect(await site.values()).toBe('ab')
+    const { leader, manifest, head } = cluster
+    const keys = [head.manifest ?? '', ...manifest.segments.map(({ name }) => name)].map((name) =>
+      objectKey(leader, name),
+    )
+    if (what === 'topic') cluster.controller.deleteTopic('t')
+    else if (what === 'tier')
+      await cluster.configure({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    else await cluster.answer((done) => leader.deleteRecords(12, done))
+    await cluster.pass(2000)
+    if (what.endsWith('restart')) {
+      await cluster.stop(1)
+      cluster.start(1)
+      site.enable(1)
+    }
+    await cluster.pass(7000)
+    expect(cluster.keys).toEqual(expect.arrayContaining(keys))
+    await cluster.reaches(() => !keys.some((key) => cluster.keys.includes(key)))
+  },
+)
 
 it('frees a full store of a deleted topic, although the newest point has it', async () => {
   const site = await Site.with(TIERED, { broker: QUICK })
@@ -202,7 +212,10 @@ it('frees a full store of a deleted topic, although the newest point has it', as
   await site.take()
   const refuse = (key: string, _: unknown, done: ObjectDone<void>) =>
     cluster.broker(1).context.world.timers.after(0, () => done(new IoError('EOTHER', key, 'the quota is exceeded')))
-  const spies = [vi.spyOn(store, 'put').mockImplementation(refuse), vi.spyOn(store, 'upload').mockImplementation(refuse)]
+  const spies = [
+    vi.spyOn(store, 'put').mockImplementation(refuse),
+    vi.spyOn(store, 'upload').mockImplementation(refuse),
+  ]
   cluster.controller.deleteTopic('t')
   await cluster.pass(8000)
   expect(cluster.keys).not.toEqual([])

@@ -97,21 +97,25 @@ export class PointWriter {
     const lost = await this.bucket.inTurns(this.dropLostExtents(sizes))
     const { base } = this.header
     if (base !== null && sizes.get(base.name) !== base.bytes) lost.add(base.name)
+    const { previous } = this
+    const isPrevious = ({ key, bytes }: ListedPoint): boolean => key === previous?.key && bytes === previous.bytes
+    if (previous !== null && !(await this.list()).some(isPrevious)) lost.add(previous.key)
     const used = await this.bucket.inTurns(this.usedBytes())
     const sparse = [...used.keys()].filter((pack) => (used.get(pack) ?? 0) < SPARSE_SHARE * (sizes.get(pack) ?? 0))
     this.sparsePacks = new Set(sparse.slice(0, MAX_SPARSE_PACKS))
     if (lost.size === 0) return
-    this.previous = null
-    this.dropBase()
+    this.distrustNewest()
     this.world.log.warn(
       { prefix, count: lost.size, objects: [...lost].slice(0, 10) },
       'objects of restore points are missing or truncated; the next point uploads their records again; check the lifecycle rules of the bucket',
     )
   }
 
-  /** Whether a new point is needed even if the cluster has not changed. */
-  get needsPoint(): boolean {
-    return this.previous === null
+  /** The newest point or its base may be damaged, so the next point needs neither. */
+  distrustNewest(): void {
+    this.previous = null
+    this.header = { ...this.header, base: null }
+    this.base = EMPTY_CATALOG
   }
 
   /** Decides what the leader that took these notes has to upload. */
@@ -201,11 +205,6 @@ export class PointWriter {
       )
       return false
     }
-  }
-
-  private dropBase(): void {
-    this.header = { ...this.header, base: null }
-    this.base = EMPTY_CATALOG
   }
 
   private async writeBase(catalog: Catalog): Promise<void> {

@@ -64,6 +64,10 @@ export class Bucket {
     return this.retried((done) => this.store.remove(key, done))
   }
 
+  abortUploads(prefix: string, ageMs: number): Promise<void> {
+    return this.retried((done) => this.store.abortUploads(prefix, ageMs, done))
+  }
+
   /** Takes each piece in a turn of its own. It is not retried. */
   upload(key: string, pieces: Iterator<Uint8Array, void>): Promise<void> {
     const source = (done: ObjectDone<readonly Uint8Array[] | null>): void =>

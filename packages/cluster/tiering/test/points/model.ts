@@ -1,9 +1,39 @@
-import { Draw, IoError, type ObjectCall, type ObjectDone, type ObjectStore, type Timers, ZERO_UUID } from '@millrace/base'
+import assert from 'node:assert/strict'
+import {
+  Draw,
+  IoError,
+  type ObjectCall,
+  type ObjectDone,
+  type ObjectStore,
+  type Timers,
+  ZERO_UUID,
+} from '@millrace/base'
 import { createImage } from '@millrace/metadata'
-import { baseOffset, encodeBatch, encodeGap, leaderEpoch, nextOffset, readRecords, splitBatches } from '@millrace/records'
+import {
+  baseOffset,
+  encodeBatch,
+  encodeGap,
+  leaderEpoch,
+  nextOffset,
+  readRecords,
+  splitBatches,
+} from '@millrace/records'
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
-import { expect } from 'vitest'
-import { type BrokerCall, Bucket, checkPoint, type CutCalls, expirePoints, type ListedPoint, type LogNote, type LogRange, openPoint, PackWriter, PointWriter, readLogs, uploadRanges } from '../../src/index.ts'
+import {
+  type BrokerCall,
+  Bucket,
+  checkPoint,
+  type CutCalls,
+  expirePoints,
+  type ListedPoint,
+  type LogNote,
+  type LogRange,
+  openPoint,
+  PackWriter,
+  PointWriter,
+  readLogs,
+  uploadRanges,
+} from '../../src/index.ts'
 
 export const MINUTE_MS = 60_000
 
@@ -71,7 +101,9 @@ export class ModelLog {
       endOffset: entries.length,
       head: null,
       leaderEpoch: this.epoch,
-      epochs: entries.flatMap(({ epoch }, at) => (epoch === entries[at - 1]?.epoch ? [] : [{ epoch, startOffset: at }])),
+      epochs: entries.flatMap(({ epoch }, at) =>
+        epoch === entries[at - 1]?.epoch ? [] : [{ epoch, startOffset: at }],
+      ),
       purgedEnd,
       localBytes: 200 * (entries.length - start),
       isCompacted,
@@ -82,7 +114,10 @@ export class ModelLog {
   content(entries = this.entries.slice(this.start)): string {
     if (!this.isCompacted) return JSON.stringify(entries)
     const values = new Map(entries.map(({ record }) => [record?.key, record?.value ?? null]))
-    return `${entries.length} ${[...values].flatMap(([key, value]) => (value === null ? [] : [`${key}=${value}`])).sort().join()}`
+    return `${entries.length} ${[...values]
+      .flatMap(([key, value]) => (value === null ? [] : [`${key}=${value}`]))
+      .sort()
+      .join()}`
   }
 }
 
@@ -129,13 +164,19 @@ export class Model {
   async take(): Promise<ListedPoint> {
     const { writer } = this
     const takenMs = (this.nowMs += MINUTE_MS)
-    this.cuts.set(takenMs, this.logs.map((log) => log.content()))
+    this.cuts.set(
+      takenMs,
+      this.logs.map((log) => log.content()),
+    )
     const notes = this.logs.map((log) => log.note())
     await writer.open()
     const { fresh, moved } = await this.bucket.inTurns(writer.plan(notes))
     const stored = (bytes: number): void => void (this.uploadedBytes += bytes)
     for (const ranges of [fresh, moved])
-      await uploadRanges({ call: this.broker(), writer, brokerId: 1, cut: ZERO_UUID, check: () => undefined, stored }, ranges)
+      await uploadRanges(
+        { call: this.broker(), writer, brokerId: 1, cut: ZERO_UUID, check: () => undefined, stored },
+        ranges,
+      )
     return writer.write({ takenMs, notes, retention: {}, imageParts: createImage().snapshotParts() })
   }
 
@@ -148,7 +189,7 @@ export class Model {
   /** Reads the point, and compares it with its cut. */
   async check(listed: ListedPoint): Promise<void> {
     const point = await openPoint(this.bucket, listed)
-    expect(await checkPoint(this.bucket, point)).toEqual([])
+    assert.deepEqual(await checkPoint(this.bucket, point), [])
     const read = point.logs.map((): Entry[] => [])
     for await (const { log, batches } of readLogs(this.bucket, point, point.logs))
       for (const batch of splitBatches(batches)) {
@@ -156,18 +197,28 @@ export class Model {
         if (baseOffset(batch, 0) !== log.tailOffset + entries.length) throw new Error('the batches are not contiguous')
         const [first] = readRecords(batch, 0)
         const record = first === undefined ? null : { key: text(first.key) ?? '', value: text(first.value) }
-        while (log.tailOffset + entries.length < nextOffset(batch, 0)) entries.push({ epoch: leaderEpoch(batch, 0), record })
+        while (log.tailOffset + entries.length < nextOffset(batch, 0))
+          entries.push({ epoch: leaderEpoch(batch, 0), record })
       }
-    expect(read.map((entries, at) => this.logs[at]?.content(entries))).toEqual(this.cuts.get(point.takenMs))
+    assert.deepEqual(
+      read.map((entries, at) => this.logs[at]?.content(entries)),
+      this.cuts.get(point.takenMs),
+    )
   }
 
   private broker(): BrokerCall<CutCalls> {
     const packs = new Map<string, PackWriter>()
-    const call = (_: number, method: string, request: { pack: string; key: string; ranges: LogRange[] }): Promise<unknown> => {
+    const call = (
+      _: number,
+      method: string,
+      request: { pack: string; key: string; ranges: LogRange[] },
+    ): Promise<unknown> => {
       const pack = packs.get(request.pack) ?? new PackWriter(request.pack)
       packs.set(request.pack, pack)
       if (method === 'store') return this.bucket.put(request.key, pack.content)
-      return pack.fill(request.ranges, ({ partition, from }) => Promise.resolve([(this.logs[partition] as ModelLog).batch(from)]))
+      return pack.fill(request.ranges, ({ partition, from }) =>
+        Promise.resolve([(this.logs[partition] as ModelLog).batch(from)]),
+      )
     }
     return call as BrokerCall<CutCalls>
   }
@@ -183,7 +234,7 @@ export class Model {
       return answer(done, fails ? new IoError('EOTHER', '', 'injected') : null, undefined)
     }
     const put: ObjectStore['put'] = (key, bytes, done) => {
-      expect(this.objects.has(key)).toBe(false)
+      assert(!this.objects.has(key), 'a key is written twice')
       return change(done, () => this.objects.set(key, bytes))
     }
     return {
@@ -199,7 +250,9 @@ export class Model {
         return answer(done, bytes === undefined ? new IoError('ENOENT', key, 'missing') : null, bytes as Uint8Array)
       },
       list: ({ prefix }, done) => {
-        const objects = [...this.objects].flatMap(([key, { length }]) => (key.startsWith(prefix) ? [{ key, bytes: length }] : []))
+        const objects = [...this.objects].flatMap(([key, { length }]) =>
+          key.startsWith(prefix) ? [{ key, bytes: length }] : [],
+        )
         return answer(done, null, { objects: objects.toReversed(), folders: [], cursor: null })
       },
       remove: (key, done) => change(done, () => this.objects.delete(key)),

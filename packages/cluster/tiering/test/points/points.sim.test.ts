@@ -47,7 +47,7 @@ it.each(seeds)('each kept point has the content of its cut, and no garbage stays
     for (const point of points) await model.check(point)
     const horizonMs = model.nowMs - retentionMs
     expect(points.map(({ takenMs }) => takenMs)).toEqual(expect.arrayContaining(taken.filter((ms) => ms >= horizonMs)))
-    if (taken.some((ms) => ms <= horizonMs)) expect(points[0]?.takenMs).toBeLessThanOrEqual(horizonMs)
+    expect(points[0]?.takenMs ?? Infinity).toBeLessThanOrEqual(Math.max(horizonMs, taken[0] ?? Infinity))
   }
   model.failurePercent = 0
   model.restart()
@@ -88,15 +88,18 @@ it('does not let a small log keep the pack of a large one that has expired', asy
   expect(Buffer.concat([...model.objects.values()]).length).toBeLessThan(2000)
 })
 
-it.each(['.pack', '.point', '.base'])('detects a changed byte in a %s, and replaces the object once it is removed', async (suffix) => {
-  using _ = overrideLimits({ unbasedPointBytes: 0 })
-  const model = modelWithLogs(2)
-  await model.take()
-  const point = await model.take()
-  const [key, bytes] = [...model.objects].findLast(([name]) => name.endsWith(suffix)) ?? expect.unreachable()
-  model.objects.set(key, bytes.with(14, (bytes[14] ?? 0) ^ 1))
-  await expect(model.check(point)).rejects.toMatchObject({ code: 'EIO', path: key })
-  model.objects.delete(key)
-  model.restart()
-  await model.check(await model.take())
-})
+it.each(['.pack', '.point', '.base'])(
+  'detects a changed byte in a %s, and replaces the object once it is removed',
+  async (suffix) => {
+    using _ = overrideLimits({ unbasedPointBytes: 0 })
+    const model = modelWithLogs(2)
+    await model.take()
+    const point = await model.take()
+    const [key, bytes] = [...model.objects].findLast(([name]) => name.endsWith(suffix)) as [string, Uint8Array]
+    model.objects.set(key, bytes.with(14, (bytes[14] ?? 0) ^ 1))
+    await expect(model.check(point)).rejects.toMatchObject({ code: 'EIO', path: key })
+    model.objects.delete(key)
+    model.restart()
+    await model.check(await model.take())
+  },
+)

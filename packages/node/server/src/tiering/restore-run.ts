@@ -20,7 +20,15 @@ import {
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { brokerConfigValue, mirrorSource, storageLocation } from '@millrace/settings'
-import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
+import {
+  Bucket,
+  inChunks,
+  mapConcurrently,
+  NOTHING_SAVED,
+  ownerName,
+  type RestorePoint,
+  Takeover,
+} from '@millrace/tiering'
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
@@ -29,7 +37,7 @@ import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from
 import { sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { restoreTopic } from './restore-topic.ts'
-import { inChunks, readState } from './saved-state.ts'
+import { readState } from './saved-state.ts'
 import { type TieringNode, writeSnapshot } from './snapshots.ts'
 
 const RECORDS_PER_STEP = 500

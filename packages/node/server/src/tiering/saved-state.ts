@@ -3,7 +3,14 @@ import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
 import { type ClusterImage, type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
 import { type ConfigKey, layered, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
-import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
+import {
+  type Bucket,
+  inChunks,
+  type SavedGroupOffset,
+  type SavedOffset,
+  type SavedSchema,
+  type SavedState,
+} from '@millrace/tiering'
 
 const PARTITIONS_PER_CALL = 1000
 const GROUPS_PER_CALL = 50
@@ -20,17 +27,6 @@ interface StateSource {
 export function topicDefault(name: string, image: ClusterImage, properties: Properties): string {
   const defaults = layered(image.configs({ kind: 'broker', name: '' }), properties)
   return topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), defaults).value
-}
-
-/** Splits items into lists of `size`. */
-export function* inChunks<T>(items: Iterable<T>, size: number): Iterable<T[]> {
-  let chunk: T[] = []
-  for (const item of items) {
-    if (chunk.push(item) < size) continue
-    yield chunk
-    chunk = []
-  }
-  if (chunk.length > 0) yield chunk
 }
 
 /** Reads what is not in the metadata. Whatever cannot be read now is taken from `before`, with the time at which it was read. */
