@@ -172,7 +172,7 @@ export class TieredRun {
     else this.checks.writing(key, node)
   }
 
-  /** Once the last late write has arrived, each broker gets two sweeps for the objects that no head refers to. */
+  /** Once the last late write has arrived and the older restore points have expired, each broker gets two sweeps for the objects that no head refers to. */
   private async sweep(): Promise<void> {
     const { judge, bench } = this.parts
     await judge.drive(Math.max(bench.schedule.nowUs, this.bucket.settledUs))
@@ -180,10 +180,28 @@ export class TieredRun {
     const left = (): string | undefined => this.checks.orphans.find((key) => orphans.has(key))
     const rounds = (): number[] =>
       this.brokers.map(({ running }) => running?.broker?.status().tiering?.sweepRounds ?? 0)
+    await judge.waitUntil('no-orphans', () => (left() === undefined ? null : this.keptByPoints()))
     const before = rounds()
     const haveSwept = (): boolean => rounds().every((count, at) => count >= (before[at] ?? 0) + 2)
     await judge.waitUntil('no-orphans', () => (left() === undefined || haveSwept() ? null : `${left()} is not swept`))
     demand(left() === undefined, 'no-orphans', () => `after two sweeps no manifest lists ${left()}`)
+  }
+
+  /** Describes something that a broker still keeps for a restore point, or returns null. */
+  private keptByPoints(): string | null {
+    for (const { running } of this.brokers) {
+      const { tiering, context } = running?.broker ?? {}
+      if (!tiering || !context) continue
+      const { image, config } = context
+      for (const [topicId, topic] of image.deletedTieredTopics)
+        if (!tiering.protection.mayPurge(topicId)) return `restore points keep the deleted topic ${topic}`
+      for (const { topic, topicId, partition } of image.partitionsOf(config.nodeId)) {
+        const current = image.tierHead(topicId, partition)?.version ?? 0
+        if (tiering.protection.keptHeads(topicId, partition).some(({ version }) => version < current))
+          return `restore points keep an old head of ${topic}-${partition}`
+      }
+    }
+    return null
   }
 
   private watchCaches(): void {
