@@ -4,7 +4,7 @@ import { WriteTxnMarkersApi } from '@millrace/protocol'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connectTo, propertiesFile, run } from './command.ts'
-import { AUTHORIZER, register, Site as QuickSite, TIERED, until, upload, valuesOf } from './restore-site.ts'
+import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, until, upload, valuesOf } from './restore-site.ts'
 
 const DAY_MS = 86_400_000
 const iso = (ms: number) => new Date(ms).toISOString()
@@ -24,7 +24,11 @@ const millrace = (cluster: TestCluster, ...args: string[]) => run([...args, ...c
 /** Its clusters take points only on request. */
 class Site extends QuickSite {
   override cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-    const rarely = { 'remote.log.snapshot.interval.ms': '3600000', 'backup.interval.ms': '3600000' }
+    const rarely = {
+      'remote.log.snapshot.interval.ms': '3600000',
+      'backup.interval.ms': '3600000',
+      'backup.retention.ms': '3600000',
+    }
     return super.cluster({ ...options, properties: { ...rarely, ...options.properties } })
   }
 }
@@ -55,7 +59,7 @@ async function transact(cluster: TestCluster, topics: readonly string[]): Promis
 
 /** Withholds from a node the packs that `isHeld` selects, until it restarts. */
 function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => boolean): void {
-  const store = broker(cluster, id).tiering?.unguardedStore ?? expect.unreachable()
+  const store = tieringOf(cluster, id).unguardedStore
   const get = store.get.bind(store)
   vi.spyOn(store, 'get').mockImplementation((key, range, done) =>
     get(key, range, key.endsWith('.pack') && isHeld(key) ? () => {} : done),
@@ -174,7 +178,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
         (await next.client.admin.producers('orders', 0)).some(({ producerId }) => producerId >= (round + 1) * 1e9),
       ).toBe(true)
       await backUp(next)
-      const sweeps = () => broker(next).tiering?.status().sweepRounds ?? 0
+      const sweeps = () => tieringOf(next).status().sweepRounds
       const before = sweeps()
       await until(() => sweeps() > before + 1)
       next.kill(1)
@@ -196,7 +200,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     await send(lost, 'prices', 'old')
     await until(async () => (await send(lost, 'prices', 'newer'), !(await valuesOf(lost, 'prices')).includes('old')))
     await send(lost, 'prices', 'last')
-    const { offset } = (await lost.records('prices')).at(-1) ?? expect.unreachable()
+    const offset = (await lost.client.admin.offsets('prices', 0)).latest - 1
     await until(async () => (await valuesOf(lost, 'plain')).length === 1)
     await backUp(lost)
     lost.kill(1)

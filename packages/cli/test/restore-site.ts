@@ -15,11 +15,12 @@ export const QUICK = {
   'remote.log.manager.task.interval.ms': '20',
   'remote.log.sweep.interval.ms': '100',
   'remote.log.roll.ms': '20',
+  'backup.retention.ms': '0',
 }
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 export const until = (isTrue: () => unknown): Promise<unknown> =>
   vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
-export const tieringOf = (cluster: TestCluster) => cluster.node(1).broker?.tiering ?? expect.unreachable()
+export const tieringOf = (cluster: TestCluster, id = 1) => cluster.node(id).broker?.tiering ?? expect.unreachable()
 export const valuesOf = async (cluster: TestCluster, topic: string) =>
   (await cluster.records(topic)).map(({ value }) => value)
 

@@ -139,7 +139,13 @@ export async function verifyPoint(reader: PointReader, atMs: number): Promise<Ba
 
 /** In packs and in the remote tier. */
 export function totalBytes(logs: readonly SavedLog[]): number {
-  return logs.reduce((sum, { bytes, head }) => sum + bytes + (head?.bytes ?? 0), 0)
+  return logs.reduce((sum, log) => sum + tailBytes(log) + (log.head?.bytes ?? 0), 0)
+}
+
+/** An estimate of what the packs have from the tail offset on. The first extent may begin earlier. */
+export function tailBytes({ bytes, tailOffset, extents: [first] }: SavedLog): number {
+  if (first === undefined || first.baseOffset >= tailOffset) return bytes
+  return bytes - Math.floor((first.bytes * (tailOffset - first.baseOffset)) / (first.endOffset - first.baseOffset))
 }
 
 export function describeDamage(point: RestorePoint, ...[log, extent, problem]: Parameters<DamageHandler>): string {

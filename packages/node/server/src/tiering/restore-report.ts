@@ -4,6 +4,7 @@ import { NO_TIER_HEAD, partitionKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
 import type { SavedGroupOffset } from '@millrace/tiering'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
+import { tailBytes } from './restore-points.ts'
 import { grouped } from './saved-state.ts'
 
 /** A group's offset as it is restored. `saved` is the one in the snapshot. */
@@ -35,7 +36,10 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
     isInPoint: partitions.some(({ log }) => log !== undefined),
     isTiered: parseBoolean(settings.get('remote.storage.enable') ?? 'false'),
     replicationFactor,
-    bytes: partitions.reduce((sum, { head, log }) => sum + (log?.bytes ?? 0) + (head?.bytes ?? 0), 0),
+    bytes: partitions.reduce(
+      (sum, { head, log }) => sum + (log === undefined ? 0 : tailBytes(log)) + (head?.bytes ?? 0),
+      0,
+    ),
     partitions: partitions.map(({ head, lastSegment, log }, partition): RestoredPartition => {
       const [seen] = ends.get(partitionKey({ topicId, partition })) ?? []
       const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}

@@ -2,7 +2,7 @@ import { countOf, MillraceError, sizeText, type Timer, type Uuid } from '@millra
 import { array, bool, int32, int64, message, nullableString, string, type TypeOf, uuid } from '@millrace/codec'
 import { api } from '@millrace/protocol'
 import { Bucket, type RestorePoint, type SavedLog } from '@millrace/tiering'
-import { logName } from './restore-points.ts'
+import { logName, tailBytes, totalBytes } from './restore-points.ts'
 import { type RestoreTask, RestoreWorker, taskLogs } from './restore-worker.ts'
 import type { TieringNode } from './snapshots.ts'
 
@@ -77,7 +77,7 @@ export async function runTask(
 ): Promise<readonly string[]> {
   const { world, image } = context.node.broker.context
   const logs = taskLogs(point, task)
-  const total = logs.reduce((sum, log) => sum + log.bytes + (task.kind === 'copy' ? (log.head?.bytes ?? 0) : 0), 0)
+  const total = task.kind === 'copy' ? totalBytes(logs) : logs.reduce((sum, log) => sum + tailBytes(log), 0)
   const damage = new Set<string>()
   let last = { state: '', atUs: 0 }
   for (;;) {
@@ -91,7 +91,7 @@ export async function runTask(
     context.progress(
       task.kind === 'fence'
         ? `ending the transactions and group memberships of the lost cluster: ${partitions}`
-        : `loading records: ${sizeText(Math.min(sum('bytes'), total))} of ${sizeText(total)}, ${partitions}`,
+        : `loading records: ${sizeText(Math.min(sum('bytes'), total))} of ${sizeText(total)}`,
     )
     const now = { state: `${done.size} ${sum('steps')}`, atUs: world.clock.monotonicUs() }
     if (now.state !== last.state) last = now
