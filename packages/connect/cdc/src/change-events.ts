@@ -3,6 +3,7 @@ import type {
   Logger,
   Properties,
   Schema,
+  SourceContext,
   SourceMap,
   SourcePosition,
   SourceRecord,
@@ -25,6 +26,8 @@ export interface EventOptions {
   /** The schema of the `source` field, from `sourceSchema`. */
   readonly source: Schema
   readonly log: Logger
+  /** Decides whether a change that cannot be converted is skipped. Without a task, none is. */
+  readonly context?: Pick<SourceContext<unknown>, 'reject'>
 }
 
 /** What the records of all tables have in common. */
@@ -122,11 +125,12 @@ export class ChangeEvents {
     }
   }
 
-  /** Called with the error of a change that could not be converted. Throws it, unless `event.processing.failure.handling.mode` skips the change. */
+  /** Called with the error of a change that could not be converted. Throws it, unless the settings skip the change. */
   failed(error: unknown, position: SourcePosition): void {
-    const mode = this.options.config['event.processing.failure.handling.mode']
-    if (mode === 'fail') throw error
-    if (mode === 'warn') this.options.log.warn({ error, position: position.sourceOffset }, 'a change was skipped')
+    const { config, context } = this.options
+    if (context === undefined) throw error
+    const mode = config['event.processing.failure.handling.mode']
+    context.reject(position, error, mode === 'skip' ? 'ignore' : mode)
   }
 }
 

@@ -115,9 +115,9 @@ export const EVENT_KEYS = {
   },
   'event.processing.failure.handling.mode': {
     type: 'STRING',
-    default: 'fail',
+    default: null,
     oneOf: ['fail', 'warn', 'skip', 'ignore'],
-    doc: 'How to handle a change that cannot be converted: fail the task, skip the change with a warning, or skip it silently.',
+    doc: 'How to handle a change that cannot be converted: fail the task, skip the change with a warning, or skip it without one. Default: errors.tolerance applies.',
   },
   'decimal.handling.mode': {
     type: 'STRING',

@@ -1,4 +1,4 @@
-import { isUnavailable, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
+import { isTombstone, isUnavailable, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { type Document, DocumentFormat, idOf, InvalidRecordError, isRawNumber } from './document.ts'
 import type { Indices } from './indices.ts'
@@ -99,7 +99,7 @@ export class Changes {
     const target = this.targets.of(record.topic)
     const isKeyed = this.isKeyed(target, record.topic)
     const parts = { target, records: [record] }
-    if (record.value.value === null) {
+    if (isTombstone(record)) {
       if (!this.deletes(record) || !isKeyed || record.key.value === null) return null
       await this.indices.prepare(target, null)
       const id = idOf(record.key.value)

@@ -126,7 +126,7 @@ export class RecordWriter {
       return await this.changes.of(record)
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
-      await this.leaveOut(record, error, this.context.config['drop.invalid.message'] ? 'warn' : null)
+      await this.context.reject(record, error, this.context.config['drop.invalid.message'] ? 'warn' : null)
       return null
     }
   }
@@ -137,7 +137,7 @@ export class RecordWriter {
     if (record === undefined) return
     if (outcome.kind === 'refused') {
       if (more.length > 0) return void this.single.add(placeOf(change))
-      await this.leaveOut(record, outcome.error, this.context.config['behavior.on.malformed.documents'])
+      await this.context.reject(record, outcome.error, this.context.config['behavior.on.malformed.documents'])
     }
     if (outcome.kind === 'outdated') {
       if (version?.from === 'offsets') {
@@ -158,14 +158,5 @@ export class RecordWriter {
     this.outdated.reported = count
     this.context.gauge('outdated_records', count)
     this.context.log.info({ records: count - reported }, 'the index has newer versions of documents than these records')
-  }
-
-  /** `errors.tolerance` applies if the connector has no setting of its own. With `all`, skipped records go to the dead letter queue. */
-  private async leaveOut(record: SinkRecord, error: Error, behavior: 'ignore' | 'warn' | 'fail' | null): Promise<void> {
-    if (behavior === 'fail') throw error
-    const isTolerant = this.context.properties['errors.tolerance']?.toLowerCase() === 'all'
-    if (behavior === null || isTolerant) return this.context.reject(record, error)
-    const { source, offset } = record
-    if (behavior === 'warn') this.context.log.warn({ ...source, offset, error }, 'record skipped')
   }
 }

@@ -81,7 +81,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config, properties, log, signal } = context
     this.context = context
     this.partition = { server: config['topic.prefix'] }
-    this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log })
+    this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
     this.includes = tableFilter(config, this.events)
     this.warnings = new TableWarnings(log)

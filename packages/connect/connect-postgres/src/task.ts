@@ -66,7 +66,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   start(context: SourceContext<PostgresConfig>): void {
     const { config, properties, log } = context
     this.context = context
-    this.events = new ChangeEvents({ config, properties, source: SOURCE, log })
+    this.events = new ChangeEvents({ config, properties, source: SOURCE, log, context })
     this.watch = new SlotMonitor(context)
     this.warnings = new TableWarnings(log)
     this.missing = missingTables(config)

@@ -96,7 +96,15 @@ export interface TaskContext<Config> {
   requestTaskConfigs(): void
 }
 
+/** A connector's own setting for bad records, which overrides `errors.tolerance`: fail the task, or skip the record with or without a warning. */
+export type FailureMode = 'fail' | 'warn' | 'ignore'
+
 export interface SourceContext<Config> extends TaskContext<Config> {
+  /**
+   * Reports input that cannot become a record. If the settings skip it, it is counted, and the task continues after it. Otherwise this throws an error,
+   * which `poll` must pass on.
+   */
+  reject(position: SourcePosition, error: unknown, mode?: FailureMode | null): void
   /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has reported to the task. */
   offset(partition: SourceMap): Promise<SourceMap | null>
   /** All committed offsets of the connector. Those that tasks on other workers have just committed may show later. */
@@ -142,7 +150,7 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   /** Continues reading from another offset. */
   seek(position: SinkOffset): void
   /** Reports a record that cannot be stored. Depending on the settings it goes to the dead letter queue, is skipped, or fails the task: then this rejects. */
-  reject(record: SinkRecord, error: Error): Promise<void>
+  reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void>
   topic(name: string): Promise<TopicDescription>
   /**
    * Null if the partition is no copy, or the end of the copied records is unknown. Call it only after finding another topic ID in the target system:

@@ -6,6 +6,7 @@ export type {
   ConfigContext,
   ConfigProblem,
   Connector,
+  FailureMode,
   Properties,
   PartitionOrigin,
   SinkClosing,
@@ -27,7 +28,7 @@ export type { HarnessOptions, Told } from './harness/task-contexts.ts'
 export { timeOf } from './logical-times.ts'
 export { pause } from './pause.ts'
 export type { PauseOptions } from './pause.ts'
-export { COPIED_FROM, isUnavailable, NOTHING } from './record.ts'
+export { COPIED_FROM, isTombstone, isUnavailable, NOTHING } from './record.ts'
 export type {
   Data,
   Header,

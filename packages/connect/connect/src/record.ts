@@ -6,12 +6,24 @@ export interface Data {
   readonly value: unknown
 }
 
-/** No key, or the value of a tombstone. To detect one, compare its `value` with null: the worker has its own copy of this object. */
+/** No key, or the value of a tombstone. Use {@link isTombstone} to detect one: the worker has its own copy of this object. */
 export const NOTHING: Data = Object.freeze({ schema: null, value: null })
+
+/** Whether a key, a value or a header is null. Its schema makes no difference, and neither does a default in it. */
+export function isNull({ value }: Data): boolean {
+  return value === null || value === undefined
+}
+
+/** Whether a record deletes its key: its value is null, with or without a schema. Every converter writes it as a null value. */
+export function isTombstone(record: { readonly value: Data }): boolean {
+  return isNull(record.value)
+}
 
 /** A header of a record. A record can have several with the same key. */
 export interface Header extends Data {
   readonly key: string
+  /** The bytes in the topic. A sink gets them besides the converted value. If a source sets them, they are written without the header converter. */
+  readonly raw?: Uint8Array
 }
 
 /** A JSON object that identifies a source partition, such as a table, or an offset in it. The order of its fields makes no difference. */

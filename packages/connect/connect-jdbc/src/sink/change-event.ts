@@ -1,4 +1,4 @@
-import type { Data, Schema } from '@millrace/connect'
+import { type Data, isTombstone, type Schema } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -22,8 +22,9 @@ export interface ChangeEvent {
 const PLAIN = { before: null, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */
-export function changeEvent({ schema, value }: Data): ChangeEvent {
-  if (value === null || value === undefined) return { ...PLAIN, operation: 'delete', row: null, schema: null }
+export function changeEvent(data: Data): ChangeEvent {
+  const { schema, value } = data
+  if (isTombstone({ value: data })) return { ...PLAIN, operation: 'delete', row: null, schema: null }
   if (!isFields(value) || (schema !== null && schema.type !== 'struct'))
     throw new RefusedError(
       `The value must be a struct or JSON object, but is ${schema?.type ?? typeof value}. Use the HoistField transformation to wrap a single value in a struct.`,

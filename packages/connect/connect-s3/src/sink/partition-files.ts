@@ -1,4 +1,4 @@
-import type { Data, Schema, SinkRecord, TopicPartition } from '@millrace/connect'
+import { type Data, isTombstone, type Schema, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import type { Format } from '../formats/format.ts'
 import { objectName } from '../object-names.ts'
 import type { Archive } from './archive.ts'
@@ -274,8 +274,4 @@ function generation(from: number, firstMs: number, latestDirMs: number): Generat
 
 function objectsOf({ directories }: Generation): readonly RecordObjects[] {
   return [...directories.values()].flat()
-}
-
-function isTombstone({ value: { value } }: SinkRecord): boolean {
-  return value === null || value === undefined
 }

@@ -2,6 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3'
 import {
   COPIED_FROM,
   headerText,
+  isTombstone,
   type SinkClosing,
   type SinkConnector,
   type SinkContext,
@@ -190,11 +191,9 @@ class S3SinkTask implements SinkTask<SinkConfig> {
 
   /** Returns why the record cannot be stored, or null. */
   private add(record: SinkRecord, files: PartitionFiles): Error | null {
-    const { value } = record.value
     const { 'behavior.on.null.values': behavior } = this.context.config
-    const isTombstone = value === null || value === undefined
-    if (isTombstone && behavior === 'ignore') return null
-    if (isTombstone && behavior === 'fail')
+    if (isTombstone(record) && behavior === 'ignore') return null
+    if (isTombstone(record) && behavior === 'fail')
       return new Error(
         'The record has no value. Set behavior.on.null.values=ignore to skip such records, or write to store their keys.',
       )

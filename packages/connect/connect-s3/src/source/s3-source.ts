@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
+  type FailureMode,
   pause,
   type SourceConnector,
   type SourceContext,
@@ -206,17 +207,23 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   }
 
   /** Null for a row that yields no record, and for a corrupt record that is skipped. */
-  private decoded(decode: () => StoredRecord | null, { found: { key }, record }: OpenObject): StoredRecord | null {
+  private decoded(decode: () => StoredRecord | null, open: OpenObject): StoredRecord | null {
+    const { key } = open.found
     try {
       return decode()
     } catch (error) {
-      const problem = new Error(`record ${record + 1} of ${key} cannot be read: ${(error as Error).message}`, {
+      const problem = new Error(`record ${open.record + 1} of ${key} cannot be read: ${(error as Error).message}`, {
         cause: error,
       })
-      if (this.context.config['behavior.on.error'] === 'fail') throw problem
-      this.context.log.warn({ error: problem }, 'record skipped')
+      const position = { sourcePartition: this.partitionOf(key), sourceOffset: open.sourceOffset({ complete: false }) }
+      this.context.reject(position, problem, this.failureMode)
       return null
     }
+  }
+
+  private get failureMode(): FailureMode | null {
+    const behavior = this.context.config['behavior.on.error']
+    return behavior === null || behavior === 'fail' ? behavior : 'warn'
   }
 
   private close(object: FoundObject): void {
@@ -248,18 +255,21 @@ class S3SourceTask implements SourceTask<SourceConfig> {
       this.close(object)
       return []
     }
-    if (this.context.config['behavior.on.error'] === 'fail' || object === undefined) throw named(error, object)
+    // An object has any number of records, so `errors.tolerance` alone does not skip it.
+    if (this.failureMode !== 'warn' || object === undefined) throw named(error, object)
+    const sourceOffset = reached ?? { etag: object.etag, record: 0, complete: true }
+    const position = { sourcePartition: this.partitionOf(object.key), sourceOffset }
+    this.context.reject(position, error, 'ignore')
     this.context.log.warn({ error: named(error, object) }, 'object skipped')
     this.close(object)
-    const offset = reached ?? { etag: object.etag, record: 0, complete: true }
-    this.read.set(object.key, offset)
-    return [{ sourcePartition: this.partitionOf(object.key), sourceOffset: offset }]
+    this.read.set(object.key, sourceOffset)
+    return [position]
   }
 
   /** The object is not marked as read, because it can be restored later. */
   private leaveArchived(object: FoundObject): readonly SourcePosition[] {
     const problem = `${object.key} is in an archival storage class, such as GLACIER`
-    if (this.context.config['behavior.on.error'] === 'fail')
+    if (this.failureMode !== 'warn')
       throw new Error(`${problem}. Restore it, or skip such objects with behavior.on.error=log.`)
     if (!this.archived.has(object.key))
       this.context.log.warn({ key: object.key }, `${problem}; it will be read once it is restored`)

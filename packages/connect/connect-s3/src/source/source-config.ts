@@ -68,10 +68,10 @@ export const SOURCE_CONFIG = {
   },
   'behavior.on.error': {
     type: 'STRING',
-    default: 'fail',
+    default: null,
     oneOf: ['fail', 'ignore', 'log'],
     group: 'Objects',
-    doc: 'How to handle an object or a record that cannot be read: fail the task, or continue with the next one.',
+    doc: 'How to handle an object or a record that cannot be read: fail the task, or continue with the next one. Default: errors.tolerance applies to a record, and an object fails the task.',
   },
   'file.delim': {
     type: 'STRING',

@@ -1,6 +1,6 @@
 import type { Format } from '@millrace/client'
 import { framed, type SchemaKey, type SchemaRegistry } from '@millrace/registry'
-import { type Data, NOTHING } from '../record.ts'
+import { type Data, isNull, NOTHING } from '../record.ts'
 import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
 import { type AvroSchema, avroSchemaOf, schemaOfAvro } from './avro-schema.ts'
@@ -43,8 +43,9 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
     return registry.avro({ id: chosen.id, dates: false })
   }
   return {
-    async encode(topic, { schema, value }) {
-      if (schema === null && (value === null || value === undefined)) return null
+    async encode(topic, data) {
+      if (isNull(data)) return null
+      const { schema, value } = data
       const known = schema ?? inferredSchema(value) ?? JSON_TEXT
       const format = formats.get(known, topic) ?? (await formats.load(known, topic, () => newFormat(known, topic)))
       await format.prepareEncode?.(value, { topic, part })

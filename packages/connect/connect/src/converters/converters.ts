@@ -1,6 +1,7 @@
 import type { RegistryConnection } from '@millrace/registry'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { ConfigProblem, Properties } from '../connector.ts'
+import { isNull } from '../record.ts'
 import { parseConfig } from '../settings/config-values.ts'
 import { AVRO_CONFIG, avroConverter } from './avro-converter.ts'
 import type { Converter } from './converter.ts'
@@ -110,7 +111,18 @@ export function converterOf(
       problems: [{ key, message: `Invalid value ${name} for configuration ${key}: Class ${name} could not be found.` }],
     }
   const { converter, problems } = found.create(settings, part, registry)
-  return { converter, problems: problems.map((problem) => ({ ...problem, key: `${key}.${problem.key}` })) }
+  return {
+    converter: converter && preservingNull(converter),
+    problems: problems.map((problem) => ({ ...problem, key: `${key}.${problem.key}` })),
+  }
+}
+
+/** A null is written as null in every format. With bytes for it, compaction would keep a deleted key, and a registry would get a schema for it. */
+function preservingNull(converter: Converter): Converter {
+  return {
+    encode: (topic, data) => (isNull(data) ? null : converter.encode(topic, data)),
+    decode: (topic, bytes, headers) => converter.decode(topic, bytes, headers),
+  }
 }
 
 const DEFAULTS: Readonly<Record<ConvertedPart, string>> = {

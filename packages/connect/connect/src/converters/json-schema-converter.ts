@@ -2,7 +2,7 @@ import type { RecordHeader } from '@millrace/client'
 import { framed, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import { type Data, NOTHING } from '../record.ts'
+import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
@@ -54,8 +54,9 @@ export class JsonSchemaConverter implements Converter {
     }
   }
 
-  async encode(topic: string, { schema, value }: Data): Promise<Encoded> {
-    if (value === null || value === undefined) return null
+  async encode(topic: string, data: Data): Promise<Encoded> {
+    if (isNull(data)) return null
+    const { schema, value } = data
     const known = schema ?? inferredSchema(value) ?? ANY_JSON
     const text = schema === null ? anyJson(value) : valueJson(known, value, this.rules)
     const id = this.written.get(known, topic) ?? (await this.written.load(known, topic, () => this.idOf(known, topic)))

@@ -16,7 +16,7 @@ import {
 } from '@millrace/registry'
 import type Protobuf from 'protobufjs'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import { type Data, NOTHING } from '../record.ts'
+import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
@@ -90,8 +90,9 @@ export class ProtobufConverter implements Converter {
     this.ids = new SchemaIds(config, part)
   }
 
-  async encode(topic: string, { schema, value }: Data): Promise<Encoded> {
-    if (value === null || value === undefined) return null
+  async encode(topic: string, data: Data): Promise<Encoded> {
+    if (isNull(data)) return null
+    const { schema, value } = data
     const known = schema ?? inferredSchema(value)
     if (known === null)
       throw new DataError('ProtobufConverter needs a schema for structs, maps and lists. JsonConverter does not.')

@@ -1,9 +1,16 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import type { PartitionOrigin, Properties, SinkConnector, SinkContext, TopicDescription } from '../connector.ts'
+import type {
+  FailureMode,
+  PartitionOrigin,
+  Properties,
+  SinkConnector,
+  SinkContext,
+  TopicDescription,
+} from '../connector.ts'
 import { type Data, type Header, NOTHING, type SinkOffset, type SinkRecord, type TopicPartition } from '../record.ts'
 import { placeKey } from '../settings/map-key.ts'
 import { SinkDelivery } from '../tasks/sink-delivery.ts'
-import { type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
 
 export interface SinkRunOptions extends HarnessOptions {
   /** The topic descriptions that tasks get. Default: any name is a topic with one partition. */
@@ -62,11 +69,15 @@ export async function runSink<Keys extends ConfigKeys>(
   const paused = new Map<string, TopicPartition>()
   const rejected: { record: SinkRecord; error: Error }[] = []
   const sought: SinkOffset[] = []
+  const errors = errorHandling(context)
   const own = {
     pause: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.set(placeKey(one), one)),
     resume: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.delete(placeKey(one))),
     seek: (position: SinkOffset) => void sought.push(position),
-    reject: async (record: SinkRecord, error: Error) => void rejected.push({ record, error }),
+    reject: async (record: SinkRecord, error: Error, mode?: FailureMode | null) => {
+      errors.giveUp(error, { where: { ...record.source, offset: record.offset }, record, mode: mode ?? 'ignore' })
+      rejected.push({ record, error })
+    },
     topic: async (name: string) => options.topics?.[name] ?? { id: `id-of-${name}`, partitions: 1 },
     origin: async (partition: TopicPartition) => options.origin?.(partition) ?? null,
     // The test decides when it calls `flush`.

@@ -5,7 +5,7 @@ import type { SourceMap, SourcePosition, SourceRecord } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import { Positions } from '../tasks/source-delivery.ts'
 import { type Delivery, isRecord, runSourceTask, type SourceItem } from '../tasks/source-loop.ts'
-import { type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
 
 export interface SourceRunOptions extends HarnessOptions {
   /** The committed offsets at the start, such as `offsets` of an earlier run. */
@@ -15,6 +15,8 @@ export interface SourceRunOptions extends HarnessOptions {
 /** A source connector that runs without a cluster. */
 export interface SourceRun extends AsyncDisposable {
   readonly told: Told
+  /** The input that the tasks have rejected, and that the settings have skipped. */
+  readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
   /** The committed offsets: those of the records that `take` has returned, and the positions before the next one. */
   readonly offsets: readonly SourcePosition[]
   /** Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task fails, or after `timeoutMs` (30 s). */
@@ -58,6 +60,7 @@ interface TaskOfRun {
 
 class HarnessedSource implements SourceRun {
   readonly told: Told
+  readonly rejected: SourceRun['rejected'][number][] = []
   private readonly ending: AbortController
   private readonly committedOffsets = new Map<string, SourcePosition>()
   private readonly ready: Taken[] = []
@@ -80,10 +83,15 @@ class HarnessedSource implements SourceRun {
     const task = connector.createTask()
     const of: TaskOfRun = { committed: async (positions) => task.committed?.(positions) }
     const delivery: Delivery = { deliver: (items) => this.deliver(items, of), finish: async () => undefined }
+    const errors = errorHandling(context)
     const source: SourceContext<ConfigOf<Keys>> = {
       ...context,
       offset: async (partition: SourceMap) => this.committedOffsets.get(mapKey(partition))?.sourceOffset ?? null,
       offsets: async () => this.offsets,
+      reject: (position, error, mode) => {
+        errors.rejectInput(position, error, mode)
+        this.rejected.push({ position, error })
+      },
     }
     const running = runSourceTask({ task, context: source, delivery, graceMs: 5_000 })
     this.tasks.push(running)

@@ -1,7 +1,9 @@
 import type { Logger } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { Connector, Properties, TaskContext } from '../connector.ts'
+import { COMMON_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
+import { ErrorHandling } from '../tasks/error-handling.ts'
 
 /** Options of the harness. */
 export interface HarnessOptions {
@@ -67,6 +69,12 @@ export class TaskContexts<Keys extends ConfigKeys> implements Told {
       requestTaskConfigs: () => void this.taskConfigRequests++,
     }
   }
+}
+
+/** Applies the `errors.…` settings of a task as a worker does. */
+export function errorHandling({ connector, properties, log, signal }: TaskContext<unknown>): ErrorHandling {
+  const settings = validConfig(COMMON_KEYS, { name: connector, 'connector.class': connector, ...properties })
+  return new ErrorHandling(settings, { log, signal, counts: { failed: 0, skipped: 0 } })
 }
 
 function logger(write: NonNullable<HarnessOptions['log']>, always: object = {}): Logger {

@@ -1,8 +1,10 @@
 import { isRetriable, type Logger } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 import type { ConfigOf } from '../config.ts'
+import type { FailureMode } from '../connector.ts'
 import { isTransient } from '../denials.ts'
 import { pause } from '../pause.ts'
+import type { SourcePosition } from '../record.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
 import { backoffAfter } from './retry.ts'
 
@@ -50,7 +52,7 @@ const STAGES: Readonly<Record<Stage, string>> = {
 export interface ErrorCounts {
   /** Records that failed at least once. */
   failed: number
-  /** Records that were skipped, because `errors.tolerance` is `all`. */
+  /** Records that were skipped, by `errors.tolerance` or a setting of the connector. */
   skipped: number
 }
 
@@ -60,7 +62,15 @@ export interface ErrorParts {
   readonly counts: ErrorCounts
 }
 
-/** Handles errors of single records by the `errors.…` settings of a connector. */
+export interface FailedRecord {
+  /** Identifies the record in the log. */
+  readonly where: object
+  /** Logged only with `errors.log.include.messages`. */
+  readonly record?: unknown
+  readonly mode?: FailureMode | null | undefined
+}
+
+/** Decides what happens to a record that fails at any stage of a source or sink, and counts it. Nothing else may drop a failed record. */
 export class ErrorHandling {
   private readonly settings: ConfigOf<typeof COMMON_KEYS>
   private readonly parts: ErrorParts
@@ -94,15 +104,23 @@ export class ErrorHandling {
     throw error
   }
 
-  /** A record cannot be handled: throws the error unless such records are skipped, and always a denial. `where` names the record. */
-  giveUp(error: unknown, where: object, record: unknown): void {
+  /** A record cannot be handled. Returns if it is skipped, and otherwise throws the error. A denial is never skipped. */
+  giveUp(error: unknown, { where, record, mode = null }: FailedRecord): void {
     if (error instanceof InterruptedError || isAccessError(error)) throw error
     const { counts, log } = this.parts
+    const { 'errors.log.enable': isLogged, 'errors.log.include.messages': includesRecord } = this.settings
     counts.failed++
-    const details = this.settings['errors.log.include.messages'] ? { record } : {}
-    if (this.settings['errors.log.enable']) log.error({ ...where, ...details, error }, 'record failed')
-    if (!this.toleratesAll) throw error
+    if (isLogged) log.error({ ...where, ...(includesRecord && { record }), error }, 'record failed')
+    if (mode === null ? !this.toleratesAll : mode === 'fail') throw error
     counts.skipped++
+    if (mode === 'warn') log.warn({ ...where, error }, 'record skipped')
+    else if (mode === null && !isLogged && counts.skipped === 1)
+      log.warn({ ...where }, 'skipping records that fail: set errors.log.enable=true to log each with its error')
+  }
+
+  /** See `SourceContext.reject`. */
+  rejectInput({ sourcePartition, sourceOffset }: SourcePosition, error: unknown, mode?: FailureMode | null): void {
+    this.giveUp(error, { where: { sourcePartition, sourceOffset }, mode })
   }
 }
 

@@ -1,8 +1,8 @@
-import type { Producer, Transaction } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { NewRecord } from '../state/topic-log.ts'
-import { converted, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
+import type { DeliveryParts } from './source-delivery.ts'
 import type { Delivery, SourceItem } from './source-loop.ts'
+import { SourceTransaction } from './source-transaction.ts'
 
 export interface TransactionOptions {
   /** The transaction boundary: after each `poll`, at an interval, or defined by the connector. */
@@ -20,7 +20,7 @@ export class ExactlyOnceDelivery implements Delivery {
   private readonly rules: TransactionOptions
   private readonly closing = new AbortController()
   private readonly regular: Promise<void>
-  private open: StreamedTransaction | null = null
+  private open: SourceTransaction | null = null
   /** A commit has failed. No later transaction may be committed, because records would be missing before it. */
   private hasFailed = false
   /** Steps run one after the other: a transaction can end at its interval while records arrive. */
@@ -36,8 +36,7 @@ export class ExactlyOnceDelivery implements Delivery {
     return this.next(async () => {
       for (const part of this.partsOf(items)) {
         await this.send(part)
-        const endsHere = part.at(-1)?.endsTransaction === true
-        if (this.rules.boundary === 'poll' || (this.rules.boundary === 'connector' && endsHere)) await this.commit()
+        if (this.endsAfter(part)) await this.commit()
       }
     })
   }
@@ -60,27 +59,15 @@ export class ExactlyOnceDelivery implements Delivery {
     return parts.filter((part) => part.length > 0)
   }
 
+  private endsAfter(items: readonly SourceItem[]): boolean {
+    if (this.rules.boundary === 'connector') return items.at(-1)?.endsTransaction === true
+    return this.rules.boundary === 'poll' || this.open?.shouldEnd === true
+  }
+
   private async send(items: readonly SourceItem[]): Promise<void> {
-    const { producer, budget, fail } = this.parts
     if (this.hasFailed) throw new Error('the previous transaction could not be committed')
-    this.open ??= await StreamedTransaction.begin(producer, fail)
-    const { open } = this
-    for await (const { records, bytes, positions } of converted(items, this.parts)) {
-      const count = records.length
-      await roomFor(bytes, this.parts)
-      open.positions.addAll(positions.all)
-      // A record that cannot be written fails the transaction at once, and not only at its end.
-      void open.transaction.sendAll(records).then(
-        () => {
-          budget.release(bytes)
-          this.parts.written(count)
-        },
-        (error: unknown) => {
-          budget.release(bytes)
-          open.fail(error)
-        },
-      )
-    }
+    this.open ??= await SourceTransaction.begin(this.parts)
+    await this.open.write(items)
   }
 
   private async commit(): Promise<void> {
@@ -91,13 +78,9 @@ export class ExactlyOnceDelivery implements Delivery {
     const { all, present } = open.positions
     const topic = offsets.topic.topic
     const records = offsets.recordsOf(connector, all)
-    const sending = open.transaction.sendAll(records.map((record) => ({ topic, ...record })))
-    // The commit fails, too.
-    sending.catch(() => undefined)
     this.hasFailed = true
-    await open.commit()
+    const sent = await open.commit(records.map((record) => ({ topic, ...record })))
     this.hasFailed = false
-    const sent = await sending
     offsets.topic.applyCommitted(
       sent.map(({ partition, offset }, at) => ({ ...(records[at] as NewRecord), partition, offset })),
     )
@@ -123,51 +106,4 @@ export class ExactlyOnceDelivery implements Delivery {
     this.last = result.catch(() => undefined)
     return result
   }
-}
-
-/** A transaction whose records arrive piece by piece. */
-class StreamedTransaction {
-  readonly positions = new Positions()
-  readonly transaction: Transaction
-  private readonly ended: Promise<void>
-  private readonly end: PromiseWithResolvers<void>
-
-  static async begin(producer: Producer, fail: (error: unknown) => void): Promise<StreamedTransaction> {
-    const begun = Promise.withResolvers<Transaction>()
-    const end = Promise.withResolvers<void>()
-    const ended = producer.transaction((transaction) => {
-      begun.resolve(transaction)
-      return end.promise
-    })
-    ended.catch((error: unknown) => {
-      begun.reject(error)
-      if (!(error instanceof Aborted)) fail(error)
-    })
-    return new StreamedTransaction(await begun.promise, ended, end)
-  }
-
-  private constructor(transaction: Transaction, ended: Promise<void>, end: PromiseWithResolvers<void>) {
-    this.transaction = transaction
-    this.ended = ended
-    this.end = end
-  }
-
-  async commit(): Promise<void> {
-    this.end.resolve()
-    await this.ended
-  }
-
-  /** A record could not be written, for example because the cluster has aborted the transaction. */
-  fail(error: unknown): void {
-    this.end.reject(error)
-  }
-
-  async abort(): Promise<void> {
-    this.end.reject(new Aborted('the task stopped in the middle of a source transaction'))
-    await this.ended.catch(() => undefined)
-  }
-}
-
-class Aborted extends Error {
-  override readonly name = 'Aborted'
 }

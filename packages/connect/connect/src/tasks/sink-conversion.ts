@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Data, SinkRecord, TopicPartition } from '../record.ts'
+import type { FailureMode } from '../connector.ts'
+import type { Data, Header, SinkRecord, TopicPartition } from '../record.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConversionParts } from './conversion-parts.ts'
 import type { DeadLetters } from './dead-letters.ts'
@@ -34,11 +35,12 @@ export class SinkConversion {
   }
 
   /** The connector cannot store a record: it goes to the dead letter queue or is skipped. Rejects if neither is allowed. */
-  async reject(record: SinkRecord, error: Error): Promise<void> {
+  async reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void> {
     const { source, offset } = record
-    this.parts.errors.giveUp(error, { ...source, offset }, record)
+    this.parts.errors.giveUp(error, { where: { ...source, offset }, record, mode })
     const original = this.originals.get(record)
-    if (original !== undefined) await this.parts.deadLetters.writeTaken(original, error)
+    if (original !== undefined && this.parts.errors.toleratesAll)
+      await this.parts.deadLetters.writeTaken(original, error)
   }
 
   private remember(record: SinkRecord | null, original: ConsumedRecord): SinkRecord | null {
@@ -51,7 +53,7 @@ export class SinkConversion {
     try {
       return this.remember(await errors.again(() => this.attempt(record, source), first), record)
     } catch (error) {
-      errors.giveUp(error, { ...source, offset: record.offset }, record)
+      errors.giveUp(error, { where: { ...source, offset: record.offset }, record })
       await deadLetters.write(record, error)
       return null
     }
@@ -75,7 +77,12 @@ export class SinkConversion {
   private transform(record: ConsumedRecord, source: TopicPartition, parts: readonly Data[]): SinkRecord | null {
     const [key, value, ...headers] = parts as readonly [Data, Data, ...Data[]]
     const { topic, partition, offset, timestamp } = record
-    const named = headers.map((data, at) => ({ key: record.headers[at]?.key ?? '', ...data }))
+    const named = record.headers.map((header, at): Header => ({
+      key: header.key,
+      ...(headers[at] as Data),
+      // A copy, because the bytes of a fetched record belong to a large buffer.
+      ...(header.value !== null && { raw: Buffer.from(header.value) }),
+    }))
     const whole: SinkRecord = { topic, partition, offset, timestamp, key, value, headers: named, source }
     return staged('TRANSFORMATION', 'transforms', () => transformed(this.parts.transforms, whole))
   }

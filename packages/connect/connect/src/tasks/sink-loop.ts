@@ -7,7 +7,7 @@ import {
   KafkaError,
   type RebalanceEvent,
 } from '@millrace/client'
-import type { SinkContext, SinkTask, TaskContext } from '../connector.ts'
+import type { FailureMode, SinkContext, SinkTask, TaskContext } from '../connector.ts'
 import { pause } from '../pause.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
 import { placeKey } from '../settings/map-key.ts'
@@ -239,7 +239,7 @@ export class SinkLoop<Config> {
           if (!this.isFull) this.setPaused(place, false)
         }),
       seek: (position: SinkOffset) => this.seek(position),
-      reject: (record: SinkRecord, error: Error) => conversion.reject(record, error),
+      reject: (record: SinkRecord, error: Error, mode?: FailureMode | null) => conversion.reject(record, error, mode),
       topic: async (name: string) => {
         const { topicId: id, partitions } = await client.admin.describeTopic(name)
         return { id, partitions: partitions.length }

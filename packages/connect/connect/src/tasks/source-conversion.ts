@@ -1,3 +1,4 @@
+import { topicNameProblem } from '@millrace/base'
 import { isAccessError, type ProducerRecord } from '@millrace/client'
 import type { Encoded } from '../converters/converter.ts'
 import { COPIED_FROM, NOTHING, type SourceRecord } from '../record.ts'
@@ -49,7 +50,7 @@ export class SourceConversion {
     } catch (error) {
       if (isAccessError(error)) DENIED.set(error as Error, record)
       const { topic, sourcePartition, sourceOffset } = record
-      errors.giveUp(error, { topic, sourcePartition, sourceOffset }, record)
+      errors.giveUp(error, { where: { topic, sourcePartition, sourceOffset }, record })
       return null
     }
   }
@@ -59,16 +60,24 @@ export class SourceConversion {
     const changed = staged('TRANSFORMATION', 'transforms', () => transformed(transforms, wholeOf(record)))
     if (changed === null) return null
     const { topic } = changed
+    // Before the converters, which would register a schema for the name.
+    staged('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
     const key = staged('KEY_CONVERTER', 'key.converter', () => converters.key.encode(topic, changed.key))
     const value = staged('VALUE_CONVERTER', 'value.converter', () => converters.value.encode(topic, changed.value))
-    const headers = changed.headers.map((header) =>
-      staged('HEADER_CONVERTER', 'header.converter', () => converters.header.encode(topic, header)),
+    const headers = changed.headers.map(
+      (header) =>
+        header.raw ?? staged('HEADER_CONVERTER', 'header.converter', () => converters.header.encode(topic, header)),
     )
     const parts = [key, value, ...headers]
     if (parts.some((part) => part instanceof Promise))
       return Promise.all(parts.map(async (part) => part)).then((all) => recordOf(changed, all))
     return recordOf(changed, parts as Encoded[])
   }
+}
+
+function checkTopicName(topic: string): void {
+  const problem = topicNameProblem(topic)
+  if (problem !== null) throw new Error(`"${topic}" is not a valid topic name: ${problem}`)
 }
 
 function wholeOf(record: SourceRecord): ConnectRecord {

@@ -1,4 +1,3 @@
-import { ErrorCode } from '@millrace/base'
 import { KafkaError, type Producer, type ProducerRecord, SendAllError } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { SourcePosition, SourceRemoval } from '../record.ts'
@@ -6,6 +5,7 @@ import { mapKey } from '../settings/map-key.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { ErrorHandling } from './error-handling.ts'
 import type { MemoryBudget } from './memory-budget.ts'
+import { isRejection, withoutRejected } from './rejected-records.ts'
 import type { SourceConversion } from './source-conversion.ts'
 import { sizeOf } from './source-conversion.ts'
 import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
@@ -108,14 +108,10 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   private send({ records, bytes, positions }: ConvertedPart): void {
-    const { producer, errors, budget, written } = this.parts
+    const { budget, written } = this.parts
     const part: SentPart = { positions, isWritten: false }
     this.sent.push(part)
-    const count = records.length
-    const writing = count === 0 ? Promise.resolve() : producer.sendAll(records)
-    // The producer copies the records. They are kept here only to report those that a topic rejects.
-    const outcome = errors.toleratesAll ? tolerant(writing, records, errors) : writing
-    const sent = this.settled(outcome, () => {
+    const sent = this.settled(write(records, this.parts), (count) => {
       written(count)
       part.isWritten = true
       this.commitFirst()
@@ -134,10 +130,9 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   /** Never rejects. */
-  private async settled(outcome: Promise<unknown>, written: () => void): Promise<void> {
+  private async settled(outcome: Promise<number>, written: (count: number) => void): Promise<void> {
     try {
-      await outcome
-      written()
+      written(await outcome)
     } catch (error) {
       if (this.failure !== null) return
       this.failure = { error }
@@ -176,7 +171,7 @@ export class AtLeastOnceDelivery implements Delivery {
 /** The size of a part that is converted and sent at once. With its schema, a record can be forty times as large as the row that it is made from. */
 const PART_BYTES = 256 << 10
 
-interface ConvertedPart {
+export interface ConvertedPart {
   readonly records: readonly ProducerRecord[]
   readonly bytes: number
   /** The positions after the records, including those that are dropped. */
@@ -186,7 +181,7 @@ interface ConvertedPart {
 /** Converts what `poll` has returned, part by part. When a record fails, those before it are a part of their own, so that the next task begins with the failed one. */
 export async function* converted(
   items: readonly SourceItem[],
-  { conversion, topic }: Pick<DeliveryParts, 'conversion' | 'topic'>,
+  { conversion, topic, errors }: Pick<DeliveryParts, 'conversion' | 'topic' | 'errors'>,
 ): AsyncGenerator<ConvertedPart, void> {
   const begin = () => ({ records: [] as ProducerRecord[], bytes: 0, positions: new Positions() })
   let part = begin()
@@ -195,9 +190,8 @@ export async function* converted(
     try {
       const made = isRecord(item) ? conversion.convert(item) : null
       const record = made instanceof Promise ? await made : made
-      if (record !== null) {
-        const preparing = topic(record.topic)
-        if (preparing !== undefined) await preparing
+      const preparing = record === null ? undefined : topic(record.topic)
+      if (record !== null && (preparing === undefined || (await isPrepared(preparing, record, errors)))) {
         part.records.push(record)
         part.bytes += sizeOf(record)
       }
@@ -230,28 +224,29 @@ export async function roomFor(
   await budget.take(bytes, signal)
 }
 
-/** Errors that recur at every retry of a record. After any other error it may be written later. */
-const NON_RETRIABLE: ReadonlySet<number> = new Set([
-  ErrorCode.MESSAGE_TOO_LARGE,
-  ErrorCode.RECORD_LIST_TOO_LARGE,
-  ErrorCode.INVALID_RECORD,
-  ErrorCode.INVALID_TIMESTAMP,
-  ErrorCode.INVALID_TOPIC_EXCEPTION,
-])
-
-/** With `errors.tolerance=all` a record that its topic rejects permanently, such as one that is too large, is skipped. */
-async function tolerant(
-  sending: Promise<unknown>,
-  records: readonly ProducerRecord[],
-  errors: ErrorHandling,
-): Promise<void> {
+/** False if the record is skipped because its topic can never be created, as when its name collides with another. */
+async function isPrepared(preparing: Promise<void>, record: ProducerRecord, errors: ErrorHandling): Promise<boolean> {
   try {
-    await sending
+    await preparing
+    return true
   } catch (error) {
-    if (!(error instanceof SendAllError)) throw error
-    const isRefused = (one: unknown): boolean => one instanceof KafkaError && NON_RETRIABLE.has(one.code)
-    if (error.outcomes.some((one) => one instanceof Error && !isRefused(one))) throw error
-    for (const [at, outcome] of error.outcomes.entries())
-      if (outcome instanceof Error) errors.giveUp(outcome, { topic: records[at]?.topic }, records[at])
+    if (!(error instanceof KafkaError && isRejection(error))) throw error
+    errors.giveUp(error, { where: { topic: record.topic }, record })
+    return false
+  }
+}
+
+/** Resolves with the number of records that were written and not skipped. */
+async function write(
+  records: readonly ProducerRecord[],
+  { producer, errors }: Pick<DeliveryParts, 'producer' | 'errors'>,
+): Promise<number> {
+  try {
+    if (records.length > 0) await producer.sendAll(records)
+    return records.length
+  } catch (error) {
+    if (error instanceof SendAllError && error.outcomes.some((one) => one instanceof Error && !isRejection(one)))
+      throw error
+    return withoutRejected(records, error, errors).length
   }
 }

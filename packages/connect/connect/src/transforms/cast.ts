@@ -2,7 +2,7 @@ import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { isDecimal, parseInteger } from '../converters/decimal.ts'
 import { doubleJson, floatJson } from '../converters/json-text.ts'
-import type { Data } from '../record.ts'
+import { type Data, isNull } from '../record.ts'
 import { DATE, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
 import { bySchema, fieldsOf, fieldValue, KAFKA, ofPart, type TransformClass, withFields } from './transformation.ts'
 
@@ -48,7 +48,7 @@ export const cast: TransformClass<typeof CAST> = {
         }),
       ),
     )
-    return ofPart(part, (data) => (data.value === null ? data : castFields(data, spec.fields, castSchema)))
+    return ofPart(part, (data) => (isNull(data) ? data : castFields(data, spec.fields, castSchema)))
   },
 }
 

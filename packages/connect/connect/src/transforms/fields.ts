@@ -1,6 +1,6 @@
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
-import type { Data } from '../record.ts'
+import { type Data, isNull } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
 import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
 import {
@@ -35,7 +35,7 @@ export const extractField: TransformClass<typeof EXTRACT_FIELD> = {
   create(config, part) {
     const path = fieldPath(config.field, config['field.syntax.version'])
     return ofPart(part, (data) => {
-      if (data.value === null) return data.schema === null ? data : { schema: path.schemaIn(data.schema), value: null }
+      if (isNull(data)) return data.schema === null ? data : { schema: path.schemaIn(data.schema), value: null }
       return path.read(data, config['replace.null.with.default'])
     })
   },
@@ -101,8 +101,8 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
       }
     })
     return ofPart(part, (data) => {
-      const { schema, value } = data
-      if (value === null) return data
+      const { schema } = data
+      if (isNull(data)) return data
       const fields = fieldsOf(data, 'field replacement')
       if (schema === null) {
         const entries = Object.entries(fields).filter(([name]) => isKept(name))
@@ -139,7 +139,7 @@ export const setSchemaMetadata: TransformClass<typeof SCHEMA_METADATA> = {
       Object.freeze({ ...schema, ...(name !== null && { name }), ...(version !== null && { version }) }),
     )
     return ofPart(part, (data) => {
-      if (data.schema === null && data.value === null) return data
+      if (data.schema === null && isNull(data)) return data
       if (data.schema === null) throw new DataError('Schema required for [updating schema metadata]')
       return { schema: changed(data.schema), value: data.value }
     })
@@ -201,7 +201,7 @@ export const flatten: TransformClass<typeof FLATTEN> = {
       withFields(schema, flatFields(schema, { prefix: '', delimiter, isOptional: schema.optional === true })),
     )
     return ofPart(part, (data) => {
-      if (data.value === null) return data.schema === null ? data : { schema: flat(data.schema), value: null }
+      if (isNull(data)) return data.schema === null ? data : { schema: flat(data.schema), value: null }
       const fields = fieldsOf(data, 'flattening')
       const value: Record<string, unknown> = {}
       flattenInto(value, fields, { schema: data.schema, prefix: '', delimiter })

@@ -1,5 +1,6 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
+import { isNull } from '../record.ts'
 import { type Field, OPTIONAL_STRING, type Schema, type SchemaType, STRING, TIMESTAMP } from '../schema.ts'
 import {
   bySchema,
@@ -54,7 +55,7 @@ export const insertField: TransformClass<typeof INSERT_FIELD> = {
       ]),
     )
     return ofPart(part, (data, record) => {
-      if (data.value === null) return data
+      if (isNull(data)) return data
       const value: Record<string, unknown> = { ...fieldsOf(data, 'field insertion') }
       if (config['replace.null.with.default'])
         for (const field of data.schema?.fields ?? []) value[field.name] = fieldValue(value[field.name], field)

@@ -1,6 +1,7 @@
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { isDecimal, unscaledText } from '../converters/decimal.ts'
+import { isNull } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import { fieldsOf, fieldValue, KAFKA, ofPart, type TransformClass } from './transformation.ts'
 
@@ -30,7 +31,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
     const mask = (value: unknown, schema: Schema | null): unknown =>
       replacement === null ? zeroOf(value, schema) : replaced(value, schema, replacement)
     return ofPart(part, (data) => {
-      if (data.value === null) return data
+      if (isNull(data)) return data
       const fields: Record<string, unknown> = { ...fieldsOf(data, 'mask fields') }
       if (data.schema === null) {
         for (const name of masked) if (name in fields) fields[name] = mask(fields[name], null)

@@ -1,5 +1,5 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import type { Data, Header } from '../record.ts'
+import { type Data, type Header, isTombstone } from '../record.ts'
 import { type Field, OPTIONAL_STRING, type Schema } from '../schema.ts'
 import { bySchema, type Fields, fieldValue, type TransformClass, withFields } from './transformation.ts'
 
@@ -70,7 +70,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
     const rowSchema = bySchema((envelope) => extendedRow(envelope, fields, isMarked))
     return (record) => {
       const { schema, value } = record.value
-      if (value === null) return deletions.keepsTombstones ? record : null
+      if (isTombstone(record)) return deletions.keepsTombstones ? record : null
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       const isDeletion = event['op'] === 'd'

@@ -1,4 +1,5 @@
 import type { ConfigKeys } from '../config.ts'
+import { isTombstone } from '../record.ts'
 import { javaRegex } from './java-regex.ts'
 import { KAFKA, type Test, type TransformClass } from './transformation.ts'
 
@@ -28,7 +29,7 @@ export const recordIsTombstone: TransformClass<Record<string, never>, Test> = {
   package: PREDICATES,
   hasParts: false,
   config: {},
-  create: () => (record) => record.value.value === null,
+  create: () => isTombstone,
 }
 
 const HEADER_KEY = {

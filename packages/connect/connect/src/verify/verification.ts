@@ -131,5 +131,9 @@ function contextOf(connector: Connector, parts: VerificationParts): SourceContex
     requestTaskConfigs: () => undefined,
     offset: (partition) => offsets.readToEnd().then(() => offsets.get(name, partition)),
     offsets: () => offsets.readToEnd().then(() => offsets.all(name)),
+    // A comparison must not leave out rows.
+    reject: (_position: unknown, error: unknown) => {
+      throw error
+    },
   }
 }

@@ -6,6 +6,7 @@ import { producerOptions } from '../settings/client-options.ts'
 import { SOURCE_KEYS, type SourceSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { type ConversionParts, conversionParts } from '../tasks/conversion-parts.ts'
+import type { ErrorHandling } from '../tasks/error-handling.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
 import { withGrace } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
@@ -67,7 +68,13 @@ export class SourceRun<Keys extends ConfigKeys> {
       const rules = { boundary, intervalMs: Math.min(wantedMs, transactionTimeoutMs / 2) }
       const delivery = isExact ? new ExactlyOnceDelivery(parts, rules) : new AtLeastOnceDelivery(parts)
       const graceMs = config['task.shutdown.graceful.timeout.ms']
-      await runSourceTask({ task, context: this.sourceContext(), delivery, graceMs, started: this.parts.started })
+      await runSourceTask({
+        task,
+        context: this.sourceContext(parts.errors),
+        delivery,
+        graceMs,
+        started: this.parts.started,
+      })
     } finally {
       ending.abort()
       signal.removeEventListener('abort', lost)
@@ -119,12 +126,16 @@ export class SourceRun<Keys extends ConfigKeys> {
     })
   }
 
-  private sourceContext(): SourceContext<ConfigOf<Keys>> {
+  private sourceContext(errors: ErrorHandling): SourceContext<ConfigOf<Keys>> {
     const { connector } = this.parts
     const offset = async (partition: SourceMap): Promise<SourceMap | null> =>
       this.resources.offsets.get(connector, partition)
     const all = async (): Promise<readonly SourcePosition[]> => this.resources.offsets.all(connector)
-    return Object.assign(Object.create(this.context) as TaskContext<ConfigOf<Keys>>, { offset, offsets: all })
+    return Object.assign(Object.create(this.context) as TaskContext<ConfigOf<Keys>>, {
+      offset,
+      offsets: all,
+      reject: errors.rejectInput.bind(errors),
+    })
   }
 
   private deliveryParts(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryParts, 'producer' | 'offsetProducer'> {

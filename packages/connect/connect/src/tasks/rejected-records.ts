@@ -1,0 +1,33 @@
+import { ErrorCode } from '@millrace/base'
+import { KafkaError, type ProducerRecord, SendAllError } from '@millrace/client'
+import type { ErrorHandling } from './error-handling.ts'
+
+const PERMANENT: ReadonlySet<number> = new Set([
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.INVALID_RECORD,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+])
+
+/** Whether the producer or the cluster rejects a record at every attempt. After any other error it may be written later. */
+export function isRejection(error: unknown): boolean {
+  if (error instanceof KafkaError) return PERMANENT.has(error.code)
+  return error instanceof TypeError || error instanceof RangeError
+}
+
+export function hasRejection(error: unknown): error is SendAllError {
+  return error instanceof SendAllError && error.outcomes.some(isRejection)
+}
+
+/** Gives up the records that a failed `sendAll` has rejected, and returns the others. Throws if there is no such record, or if it may not be skipped. */
+export function withoutRejected(
+  records: readonly ProducerRecord[],
+  error: unknown,
+  errors: ErrorHandling,
+): readonly ProducerRecord[] {
+  if (!hasRejection(error)) throw error
+  for (const [at, outcome] of error.outcomes.entries())
+    if (isRejection(outcome)) errors.giveUp(outcome, { where: { topic: records[at]?.topic }, record: records[at] })
+  return records.filter((_, at) => !isRejection(error.outcomes[at]))
+}

@@ -1,0 +1,142 @@
+import type { Producer, ProducerRecord, SentRecord, Transaction } from '@millrace/client'
+import { hasRejection, withoutRejected } from './rejected-records.ts'
+import { converted, type ConvertedPart, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
+import type { SourceItem } from './source-loop.ts'
+
+/**
+ * The records and offsets that a source task commits together.
+ *
+ * A record that its topic rejects aborts the producer's transaction. To skip it, the other records are written again in a new one. With
+ * `errors.tolerance=all` they are therefore retained until the commit: those of one poll, and more while they fit into the memory of the task.
+ */
+export class SourceTransaction {
+  readonly positions = new Positions()
+  private readonly parts: DeliveryParts
+  private attempt: Attempt
+  /** Everything that was written, in order. Null if no record can be skipped. */
+  private retained: (readonly ProducerRecord[])[] | null
+  private retainedBytes = 0
+  private wasRewritten = false
+
+  static async begin(parts: DeliveryParts): Promise<SourceTransaction> {
+    return new SourceTransaction(parts, await beginAttempt(parts.producer, parts.fail))
+  }
+
+  private constructor(parts: DeliveryParts, attempt: Attempt) {
+    this.parts = parts
+    this.attempt = attempt
+    this.retained = parts.errors.toleratesAll ? [] : null
+  }
+
+  /** Whether skipping another record would be impossible, or would write the same records yet again. */
+  get shouldEnd(): boolean {
+    return this.wasRewritten || this.isFull
+  }
+
+  async write(items: readonly SourceItem[]): Promise<void> {
+    if (this.isFull) this.retained = null
+    for await (const part of converted(items, this.parts)) {
+      await roomFor(part.bytes, this.parts)
+      this.positions.addAll(part.positions.all)
+      const sending = this.send(part)
+      // A part must not overtake those that are written again.
+      if (this.retained !== null) await sending
+      else sending.catch(() => undefined)
+    }
+  }
+
+  /** Commits with the records of the offsets, and resolves with their positions. */
+  async commit(offsets: readonly ProducerRecord[]): Promise<readonly SentRecord[]> {
+    const sending = this.attempt.transaction.sendAll(offsets)
+    // The commit fails, too.
+    sending.catch(() => undefined)
+    await this.attempt.commit()
+    return sending
+  }
+
+  abort(): Promise<void> {
+    return this.attempt.abort()
+  }
+
+  private get isFull(): boolean {
+    return this.retainedBytes > this.parts.budget.bytesOfTask
+  }
+
+  private async send({ records, bytes }: ConvertedPart): Promise<void> {
+    try {
+      const written = await this.sendOrSkip(records)
+      this.parts.written(written.length)
+      if (this.retained === null) return
+      this.retained.push(written)
+      this.retainedBytes += bytes
+    } catch (error) {
+      // The transaction fails at once, and not only at its end.
+      this.attempt.fail(error)
+      throw error
+    } finally {
+      this.parts.budget.release(bytes)
+    }
+  }
+
+  /** Resolves with the records that were not skipped. */
+  private async sendOrSkip(records: readonly ProducerRecord[]): Promise<readonly ProducerRecord[]> {
+    const { errors, producer, fail } = this.parts
+    for (let left = records; ;) {
+      try {
+        await this.attempt.transaction.sendAll(left)
+        return left
+      } catch (error) {
+        if (this.retained === null && errors.toleratesAll) throw tooLargeToSkip(error)
+        left = withoutRejected(left, error, errors)
+      }
+      await this.attempt.abort()
+      this.attempt = await beginAttempt(producer, fail)
+      this.wasRewritten = true
+      for (const earlier of this.retained ?? []) await this.attempt.transaction.sendAll(earlier)
+    }
+  }
+}
+
+function tooLargeToSkip(error: unknown): unknown {
+  if (!hasRejection(error)) return error
+  return new Error(
+    `A record cannot be skipped, because its transaction does not fit into the memory of the task: ${error.message}. Set transaction.boundary=poll to get past it.`,
+    { cause: error },
+  )
+}
+
+/** A transaction of the producer whose records arrive piece by piece. */
+interface Attempt {
+  readonly transaction: Transaction
+  commit(): Promise<void>
+  /** Aborts it, and fails the task. */
+  fail(error: unknown): void
+  abort(): Promise<void>
+}
+
+async function beginAttempt(producer: Producer, failTask: (error: unknown) => void): Promise<Attempt> {
+  const begun = Promise.withResolvers<Transaction>()
+  const end = Promise.withResolvers<void>()
+  let isAborted = false
+  const ended = producer.transaction((transaction) => {
+    begun.resolve(transaction)
+    return end.promise
+  })
+  ended.catch((error: unknown) => {
+    begun.reject(error)
+    if (!isAborted) failTask(error)
+  })
+  return {
+    transaction: await begun.promise,
+    commit() {
+      end.resolve()
+      return ended
+    },
+    fail: end.reject,
+    abort() {
+      isAborted = true
+      end.reject(new Error('the source task has aborted its transaction'))
+      return ended.catch(() => undefined)
+    },
+  }
+}

@@ -1,0 +1,116 @@
+import type { TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, expect, inject, it } from 'vitest'
+import type { SourceConnector, SourceContext } from '../src/connector.ts'
+import { runSource } from '../src/harness/run-source.ts'
+import { pause } from '../src/pause.ts'
+import type { SourceRecord } from '../src/record.ts'
+import { STRING } from '../src/schema.ts'
+import { drawOf } from './draw.ts'
+import { configure, startCluster, startTestWorker } from './workers.ts'
+
+const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
+
+let cluster: TestCluster
+beforeAll(async () => {
+  cluster = await startCluster()
+  await cluster.client.admin.createTopic({ name: 'a.b', partitions: 1 })
+})
+afterAll(() => cluster?.close())
+
+/** How a record differs from a valid one. Null: the task cannot read its input. */
+type Input = Partial<SourceRecord> | null
+
+const VALID: Input = {}
+const FAULTS: readonly Input[] = [
+  null,
+  { value: { schema: STRING, value: 5 } },
+  { value: { schema: STRING, value: 'x'.repeat(5_000) } },
+  { key: { schema: null, value: null } },
+  { topic: 'Order Line' },
+  { topic: 'a_b' },
+  { timestamp: Number.NaN },
+  { timestamp: 2 ** 50 },
+]
+
+function listSource(inputs: readonly Input[]): SourceConnector {
+  return {
+    kind: 'source',
+    name: 'list',
+    version: '1',
+    config: {},
+    exactlyOnce: () => true,
+    endsTransactions: () => true,
+    createTask() {
+      let context: SourceContext<unknown>
+      let next = 0
+      const read = (input: Input) => {
+        const data = { schema: STRING, value: String(next++) }
+        const endsTransaction = next % 10 === 0
+        const position = { sourcePartition: {}, sourceOffset: { next }, endsTransaction }
+        if (input !== null) return { topic: context.connector, key: data, value: data, ...position, ...input }
+        context.reject(position, new Error('unreadable'))
+        return position
+      }
+      return {
+        start: (given) => void (context = given),
+        poll: async () => (next < inputs.length ? inputs.slice(next, next + 4).map(read) : pause(50).then(() => [])),
+      }
+    },
+  }
+}
+
+it.each([
+  ['disabled', 'poll'],
+  ['enabled', 'poll'],
+  ['enabled', 'interval'],
+  ['enabled', 'connector'],
+])(
+  `writes each record or counts it as skipped: exactly-once %s, boundary %s, seed ${SEED}`,
+  async (support, boundary) => {
+    const name = `${support}-${boundary}`
+    const draw = drawOf(SEED)
+    const inputs: Input[] = Array.from({ length: 22 * inject('depth') }, () => VALID)
+    for (let round = 0; round < inject('depth'); round++)
+      for (const fault of FAULTS) inputs.splice(draw(0, inputs.length), 0, fault)
+    const configs = {
+      'max.message.bytes': '2000',
+      'cleanup.policy': 'compact',
+      'message.timestamp.after.max.ms': '3600000',
+    }
+    await cluster.client.admin.createTopic({ name, partitions: 1, configs })
+    await using worker = await startTestWorker(cluster, {
+      connectors: [listSource(inputs)],
+      properties: { 'group.id': `group-${name}`, 'exactly.once.source.support': support },
+    })
+    await configure(worker, name, {
+      'connector.class': 'list',
+      'errors.tolerance': 'all',
+      'transaction.boundary': boundary,
+      'value.converter': 'JsonConverter',
+    })
+    const runner = () => worker.assignments.runner(name, 0)
+    await expect
+      .poll(() => worker.offsets.get(name, {})?.['next'] === inputs.length || Boolean(runner()?.failures), {
+        timeout: 60_000,
+      })
+      .toBe(true)
+    const valid = inputs.flatMap((input, at) => (input === VALID ? [String(at)] : []))
+    const skipped = inputs.length - valid.length
+    expect({ ...runner()?.counts, failures: runner()?.failures }).toEqual({
+      records: valid.length,
+      failed: skipped,
+      skipped,
+      failures: 0,
+    })
+    const records = await cluster.records(name, { count: valid.length })
+    expect(records.map(({ key }) => String(key))).toEqual(valid)
+  },
+)
+
+it('fails a task that rejects its input, unless errors are tolerated', async () => {
+  const strict = await runSource(listSource([null, VALID]), {})
+  await expect(strict.take(1)).rejects.toThrow('unreadable')
+  await using tolerant = await runSource(listSource([null, VALID]), { 'errors.tolerance': 'all' })
+  expect(await tolerant.take(1)).toHaveLength(1)
+  expect(tolerant.rejected).toHaveLength(1)
+})
