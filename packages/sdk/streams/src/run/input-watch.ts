@@ -1,4 +1,4 @@
-import type { Logger } from '@millrace/base'
+import { type Logger, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type Epochs, leaderEpochs, predatesRestore } from './epochs.ts'
 import { findTopics, type PartitionCounts } from './topics.ts'
@@ -7,7 +7,7 @@ const LOOK_MS = 10_000
 
 export interface InputWatchDeps {
   readonly client: Client
-  /** The topics that are read. */
+  /** The topics that are read, and that of the stored topology. */
   readonly topics: readonly string[]
   readonly counts: PartitionCounts
   readonly log: Logger
@@ -17,6 +17,8 @@ export interface InputWatchDeps {
 
 /** Detects that partitions were added to the inputs of a running application, or that its cluster was restored from a backup. */
 export class InputWatch {
+  /** The cluster has none of the topics, like one that has replaced a lost cluster and awaits its restore. */
+  isClusterEmpty = false
   private readonly deps: InputWatchDeps
   private readonly timer = setInterval(() => void this.look(), LOOK_MS).unref()
   private readonly closing = new AbortController()
@@ -38,6 +40,16 @@ export class InputWatch {
       .finally(() => (this.looking = null)))
   }
 
+  /** As `look`, but rejects while the cluster is empty: a write could create a topic there, which would prevent the restore. */
+  async verify(maxAgeMs = 0): Promise<void> {
+    await this.look(maxAgeMs)
+    if (this.isClusterEmpty)
+      throw new MillraceError('REQUEST_REFUSED', 'The cluster has none of the topics of the application any more.', {
+        retriable: true,
+        fix: 'Restore the cluster from its backup, and the task continues. Otherwise create the inputs and restart the worker.',
+      })
+  }
+
   close(): void {
     clearInterval(this.timer)
     this.closing.abort()
@@ -50,6 +62,7 @@ export class InputWatch {
     const hasGrown = present.some(({ name, partitions }) => partitions.length > (counts.get(name) ?? Infinity))
     if (predatesRestore({ epochs: this.epochs }, epochs)) await changed('restored')
     else if (hasGrown) await changed('grown')
+    this.isClusterEmpty = present.length === 0
     this.epochs = { ...this.epochs, ...epochs }
     this.lookedAt = performance.now()
   }

@@ -138,7 +138,7 @@ export class TaskRunner {
     if ((await this.written.learnFrom(error)) || isPassing(error)) return false
     // A restored cluster may know neither the producer nor the topics of the task.
     await this.parts.watch.look()
-    return !this.dropping.signal.aborted
+    return !this.dropping.signal.aborted && !this.parts.watch.isClusterEmpty
   }
 
   private async attempt(): Promise<void> {
@@ -146,7 +146,7 @@ export class TaskRunner {
     const { id } = this.status
     this.restarting = new AbortController()
     this.dropping = new AbortController()
-    await watch.look()
+    await watch.verify()
     await this.parts.turn(this.ending.signal)
     if (this.restarting.signal.aborted) return
     await this.written.read()
@@ -176,7 +176,7 @@ export class TaskRunner {
   private committing(outputs: Outputs, { states }: Resumption): Outputs {
     const { topology, watch } = this.parts
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
-      await watch.look(CHECKED_MS)
+      await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
       const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy))

@@ -7,6 +7,7 @@ import { unwrapDenial } from './denial.ts'
 import { GlobalTables } from './global-tables.ts'
 import { InputWatch } from './input-watch.ts'
 import { LocalCopies } from './local-copies.ts'
+import { inputTopics } from './logs.ts'
 import { Members, taskName } from './members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
@@ -102,7 +103,7 @@ export class Worker implements AsyncDisposable {
     })
     this.watch = new InputWatch({
       ...parts,
-      topics: [...topology.parts, topology.globals].flatMap(({ sources }) => sources.map(({ topic }) => topic)),
+      topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
     })

@@ -1,0 +1,127 @@
+import { pathToFileURL } from 'node:url'
+import type { Logger } from '@millrace/base'
+import { json } from '@millrace/client'
+import { type App, type Stream, streams, sum, type Worker } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { expect, it } from 'vitest'
+import { LOG } from './application.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
+
+const PATIENT = { timeout: 60_000 }
+const START = Date.now() - 3_600_000
+
+/** Adds up the prices of orders, and reminds of the first order after ten minutes. */
+function shop(): App {
+  const app = streams('shop', { idle: '1h' })
+  const orders = app.stream('orders') as Stream<string, Uint8Array>
+  orders
+    .join('priced', app.globalTable('prices', { value: json<number>() }), { key: () => 'tea' }, (_, price) => price)
+    .aggregate('totals', { total: sum((price) => price) })
+    .to('totals')
+  orders
+    .process('reminder', {
+      state: {},
+      onRecord(_, { timers, timestamp }) {
+        if (timestamp === START) timers.set('remind', START + 600_000)
+      },
+      onTimer: () => ['due'],
+    })
+    .to('reminders')
+  return app
+}
+
+async function startShop(): Promise<{ cluster: TestCluster; url: string }> {
+  const url = pathToFileURL(await stateFolder()).href
+  const properties = { 'remote.log.storage.url': url, 'remote.log.owner.lease.ms': '600' }
+  const topics = { orders: {}, prices: { records: [{ key: 'tea', value: '1' }] } }
+  return { url, cluster: await startCluster({ properties, topics, secured: false, timeoutMs: PATIENT.timeout }) }
+}
+
+/** Sends an order, and returns the new total. */
+async function order(cluster: TestCluster, minute: number, key = 'ada'): Promise<number | undefined> {
+  const count = (await cluster.records('totals')).length + 1
+  await cluster.send('orders', [{ key, value: 'tea', timestamp: START + minute * 60_000 }])
+  return (await cluster.records('totals', { count, value: json<{ total: number }>() })).at(-1)?.value?.total
+}
+
+/** Takes a restore point, and then changes the global table, the aggregate and the timer. */
+async function passRestorePoint(cluster: TestCluster, workers: readonly Worker[]): Promise<number> {
+  expect(await order(cluster, 0)).toBe(1)
+  await cluster.client.admin.backUpCluster()
+  const at = Date.now()
+  await cluster.send('prices', [{ key: 'tea', value: '100' }])
+  for (const worker of workers) await expect.poll(() => worker.store('prices').get('tea'), PATIENT).toBe(100)
+  expect(await order(cluster, 20)).toBe(101)
+  await cluster.records('reminders', { count: 1 })
+  return at
+}
+
+async function loseCluster(cluster: TestCluster): Promise<void> {
+  cluster.kill(1)
+  await cluster.start(1, { wipe: true })
+}
+
+async function expectRestoredState(cluster: TestCluster): Promise<void> {
+  expect(await cluster.records('reminders')).toEqual([])
+  expect(await order(cluster, 30)).toBe(2)
+  expect(await cluster.records('reminders', { count: 1 })).toHaveLength(1)
+}
+
+function logTo(events: string[]): Logger {
+  const add: Logger['info'] = ({ reason }, event) => void events.push(`${event} ${String(reason)}`)
+  return { ...LOG, info: add, warn: add }
+}
+
+it('uses neither local state nor snapshots from before a restore, although the logs have grown past them', async () => {
+  const started = await startShop()
+  await using cluster = started.cluster
+  const events: string[] = []
+  const snapshots = { to: await stateFolder(), every: 100 }
+  const options = { stateDir: await stateFolder(), snapshots, log: logTo(events) }
+  await using first = await startWorker(cluster, shop(), options)
+  const at = await passRestorePoint(cluster, [first])
+  events.length = 0
+  await expect.poll(() => events.filter((one) => one.startsWith('snapshot made')).length, PATIENT).toBeGreaterThan(1)
+  await first.close()
+  await loseCluster(cluster)
+  await cluster.client.admin.restoreCluster(started.url, { at })
+  await using other = await startWorker(cluster, shop(), { stateDir: await stateFolder() })
+  await cluster.send('prices', [{ key: 'coffee', value: '3' }])
+  for (const minute of [1, 2, 3]) await order(cluster, minute, 'bob')
+  await other.close()
+  await using _ = await startWorker(cluster, shop(), options)
+  await expectRestoredState(cluster)
+})
+
+it.each(['exactlyOnce', 'atLeastOnce'] as const)(
+  '%s: running workers and standbys return to the restore point',
+  async (guarantee) => {
+    const started = await startShop()
+    await using cluster = started.cluster
+    const events: string[] = []
+    const options = { guarantee, standbys: 1, log: logTo(events) }
+    await using first = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
+    await using second = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
+    const at = await passRestorePoint(cluster, [first, second])
+    await loseCluster(cluster)
+    await expect.poll(() => events.join(), PATIENT).toContain('has none of the topics')
+    await cluster.client.admin.restoreCluster(started.url, { at })
+    await expectRestoredState(cluster)
+    await expect.poll(() => events.filter((one) => one.includes('local state is rebuilt')), PATIENT).toHaveLength(2)
+    await (first.tasks.length > 0 ? first : second).close()
+    expect(await order(cluster, 31)).toBe(3)
+  },
+)
+
+it('a running worker starts over if the restore point is older than the application', async () => {
+  const started = await startShop()
+  await using cluster = started.cluster
+  await cluster.client.admin.backUpCluster()
+  const at = Date.now()
+  await using _ = await startWorker(cluster, shop(), { stateDir: await stateFolder(), log: LOG })
+  expect(await order(cluster, 0)).toBe(1)
+  await loseCluster(cluster)
+  await cluster.client.admin.restoreCluster(started.url, { at })
+  expect(await order(cluster, 1)).toBe(1)
+  expect(await cluster.records('shop-topology')).toHaveLength(1)
+})
