@@ -11,6 +11,7 @@ export class Inputs {
   private readonly client: Client
   private readonly all: readonly Input[]
   private readonly idleMs: number
+  private readonly testClock: { now(): number } | null
   /** By input: when it was last known to be caught up with its partition. */
   private readonly atEnd = new Map<Input, number>()
   private readonly createdAt = performance.now()
@@ -24,7 +25,13 @@ export class Inputs {
   private failure: { readonly error: unknown } | null = null
 
   /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
-  constructor(client: Client, places: readonly InputPlace[], idleMs: number) {
+  constructor(
+    client: Client,
+    places: readonly InputPlace[],
+    idleMs: number,
+    testClock: { now(): number } | null = null,
+  ) {
+    this.testClock = testClock
     this.client = client
     this.idleMs = idleMs
     this.all = places.map((place) => new Input(client, place, () => this.changed()))
@@ -42,12 +49,12 @@ export class Inputs {
     if (unsure.length > 0 && !this.isLooking) void this.look(unsure)
     const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
     // Record timestamps are integers.
-    return Math.floor(this.startedAt + now - standsStillMs)
+    return Math.floor((this.testClock?.now() ?? this.startedAt + now) - standsStillMs)
   }
 
   /** `clock` without its pauses. */
   get now(): number {
-    return Math.floor(this.startedAt + performance.now())
+    return Math.floor(this.testClock?.now() ?? this.startedAt + performance.now())
   }
 
   /** The next record of each partition that has one. Empty when a record must arrive first. */

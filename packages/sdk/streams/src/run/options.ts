@@ -53,6 +53,8 @@ export interface RunOptions extends StreamsConnection {
   readonly closeTimeout?: Duration
   /** Receives the worker's log messages, such as errors after which it retries. A pino logger works. Default: warnings and errors go to `process.emitWarning`. */
   readonly log?: Logger
+  /** For tests: the clock of timers and idle inputs, in milliseconds since 1970. Pass a test cluster, and `cluster.advance` moves it. Default: the system's. */
+  readonly clock?: { now(): number }
 }
 
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
@@ -61,10 +63,17 @@ export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState
 export interface RunSettings extends Required<
   Omit<
     RunOptions,
-    keyof StreamsConnection | 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'
+    | keyof StreamsConnection
+    | 'commitInterval'
+    | 'sessionTimeout'
+    | 'closeTimeout'
+    | 'queryTimeout'
+    | 'snapshots'
+    | 'clock'
   >
 > {
   readonly connection: Connection
+  readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly deadLetterTopic: string | null
   readonly commitMs: number
@@ -89,6 +98,7 @@ const RUN = optionsOf<RunOptions>(
     sessionTimeout: any,
     closeTimeout: any,
     log: any,
+    clock: any,
   },
   {
     refusal: refusedSecurity,
@@ -117,6 +127,7 @@ export function runSettings(options: RunOptions, application: string): RunSettin
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',
     log: options.log ? withReasons(options.log) : new WarningLog(application),
+    clock: options.clock ?? null,
     commitMs: positiveMs(commitInterval, 'commitInterval'),
     sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),
     closeTimeoutMs: positiveMs(closeTimeout, 'closeTimeout'),
@@ -127,6 +138,8 @@ export function runSettings(options: RunOptions, application: string): RunSettin
       throw invalid(name, CHOICES[name].join(' or '), settings[name])
   const { onError, standbys } = settings
   if (!Number.isSafeInteger(standbys) || standbys < 0) throw invalid('standbys', 'a number of workers', standbys)
+  if (settings.clock !== null && typeof settings.clock.now !== 'function')
+    throw invalid('clock', 'an object with now()', settings.clock)
   if (typeof settings.address !== 'string') throw invalid('address', 'a text', settings.address)
   if (onError !== 'fail' && onError !== 'skip' && typeof onError?.deadLetter !== 'string')
     throw invalid('onError', "fail, skip or { deadLetter: 'topic' }", onError)

@@ -112,7 +112,7 @@ export class TaskLoop implements Disposable {
       hasSortedKeys: topology.hasSortedKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',
       host: this.host(timerKeys),
-      now: Date.now(),
+      now: this.wallClock,
       idleMs,
       commitMs: settings.commitMs,
       cachedEntries: CACHED_ENTRIES,
@@ -121,7 +121,7 @@ export class TaskLoop implements Disposable {
       checksState: written.checksState,
       times: progress.times,
     })
-    this.inputs = new Inputs(client, progress.offsets, idleMs / 2)
+    this.inputs = new Inputs(client, progress.offsets, idleMs / 2, settings.clock)
     this.committed = JSON.stringify(progress.offsets)
     this.unchecked = progress.unchecked
   }
@@ -189,7 +189,11 @@ export class TaskLoop implements Disposable {
   private advance(): void {
     const { inputs } = this
     this.turnEndsAt = performance.now() + TURN_MS
-    this.task.advance(inputs.clock(), inputs.unread, Date.now())
+    this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
+  }
+
+  private get wallClock(): number {
+    return (this.parts.settings.clock ?? Date).now()
   }
 
   private get isDue(): boolean {
@@ -302,7 +306,7 @@ export class TaskLoop implements Disposable {
   private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
     const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
     const { part, partition } = this.parts
-    const now = Date.now()
+    const now = this.wallClock
     const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
       const topic = topics.get(store)
       if (topic === undefined) return []
