@@ -59,11 +59,14 @@ class Site {
   /** The first character of each value in the packs of the newest point. */
   async values(): Promise<string> {
     const point = (await this.points()).at(-1) ?? expect.unreachable()
-    const read = await this.settle(Array.fromAsync(readLogs(this.bucket, point, point.logs)))
-    const records = read.flatMap(({ batches }) =>
-      [...splitBatches(batches)].flatMap((batch) => [...readRecords(batch, 0)]),
-    )
-    return records.map(({ value }) => String.fromCharCode(value?.[0] ?? 0)).join('')
+    const read = async (): Promise<string> => {
+      let text = ''
+      for await (const { batches } of readLogs(this.bucket, point, point.logs))
+        for (const batch of splitBatches(batches))
+          for (const { value } of readRecords(batch, 0)) text += String.fromCharCode(value?.[0] ?? 0)
+      return text
+    }
+    return this.settle(read())
   }
 }
 
@@ -71,12 +74,18 @@ it('never has an effect without its cause, although they are on different broker
   const site = await Site.with({}, { replicas: [1, 2, 3], broker: { 'backup.interval.ms': '20' } })
   const { cluster } = site
   await cluster.topic('ring', [[1], [2], [3]])
-  for (let count = 0; count < 300; count++) {
-    // Broker 3 notes its offsets late.
-    if (count % 7 === 0) cluster.hardware(3).stall(15_000)
+  // Broker 3 notes its offsets late.
+  const { requests, context } = cluster.broker(1)
+  const send = requests.send.bind(requests)
+  vi.spyOn(requests, 'send').mockImplementation((...args) => {
+    context.world.timers.after(args[0] === 3 ? 20_000 : 0, () => send(...args))
+  })
+  const seen = new Set<number | null>()
+  for (let count = 0; count < 3000 && seen.add(site.backups(1).status.pointAt).size < 6; count++) {
     const partition = count % 3
     expect(await cluster.produce(partition + 1, 'ring', partition)).toBe(ErrorCode.NONE)
   }
+  await site.take()
   const points = await site.points()
   expect(points.length).toBeGreaterThan(5)
   const topicId = cluster.named(1, 'ring').topicId
