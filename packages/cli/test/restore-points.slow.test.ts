@@ -35,7 +35,7 @@ class Site extends QuickSite {
 
 /** A client that is not closed in order, like that of a lost cluster. */
 function application(cluster: TestCluster) {
-  const client = createClient({ ...cluster.connection, retryTimeoutMs: 2000, onWarning: () => {} })
+  const client = createClient({ ...cluster.connection, retryTimeoutMs: 2000 })
   onTestFinished(() => client.close({ timeoutMs: 0 }).catch(() => {}))
   return client
 }

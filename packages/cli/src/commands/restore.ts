@@ -217,8 +217,12 @@ function printReport(report: RestoreReport, { json }: Options): void {
       ? 'a snapshot, not a restore point: only tiered topics have records, and they end at different times'
       : `the restore point of ${isoTime(report.pointAt)}`,
     `${metadata.join(', ')}, ${savedText(report.snapshotAt)}`,
-    `the offsets of ${countOf(counts.groups, 'group')}, ${savedText(report.groupsAt)}`,
-    `${countOf(counts.schemaRecords, 'record')} of the schema registry, ${savedText(report.schemasAt)}`,
+    ...(report.isDryRun && report.pointAt !== null
+      ? ['the groups, transactions and schemas of that time']
+      : [
+          `the offsets of ${countOf(counts.groups, 'group')}, ${savedText(report.groupsAt)}`,
+          `${countOf(counts.schemaRecords, 'record')} of the schema registry, ${savedText(report.schemasAt)}`,
+        ]),
   ])
   if (topics.length > 0) {
     printTable(

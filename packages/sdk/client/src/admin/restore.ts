@@ -128,6 +128,7 @@ export interface RestoreReport {
   /** When the oldest group offsets were saved. */
   readonly groupsAt: number | null
   readonly schemasAt: number | null
+  /** The dry run of a restore point reads no records, so it takes `groups` and `schemaRecords` from the newest snapshot. */
   readonly counts: Readonly<Record<'acls' | 'users' | 'quotas' | 'groups' | 'schemaRecords', number>>
   /** Without internal topics and that of the schema registry. */
   readonly topics: readonly RestoredTopic[]
