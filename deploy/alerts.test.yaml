@@ -299,3 +299,13 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 64m }
       - { expr: *firing, eval_time: 67m, exp_samples: [{ labels: '{alertname="MillraceClusterSnapshotOld", instance="n1"}', value: 1 }] }
+  - name: restore points are overdue, but not where their interval is long
+    interval: 1m
+    input_series:
+      - { series: 'millrace_backup_age_seconds{job="a", instance="n1"}', values: 0+60x20 }
+      - { series: 'millrace_backup_interval_seconds{job="a", instance="n1"}', values: 60x20 }
+      - { series: 'millrace_backup_age_seconds{job="b", instance="n2"}', values: 3600+60x20 }
+      - { series: 'millrace_backup_interval_seconds{job="b", instance="n2"}', values: 86400x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 16m }
+      - { expr: *firing, eval_time: 19m, exp_samples: [{ labels: '{alertname="MillraceBackupOld"}', value: 1 }] }

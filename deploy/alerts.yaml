@@ -256,3 +256,10 @@ groups:
         annotations:
           summary: "The cluster's snapshot in the bucket is old"
           description: "A restore would lack the topics and group offsets of the last {{ $value | humanizeDuration }}. Check the log of {{ $labels.instance }}."
+      - alert: MillraceBackupOld
+        expr: max by (job) (millrace_backup_age_seconds > millrace_backup_interval_seconds + 900)
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest restore point of {{ $labels.job }} is old"
+          description: "A restore would lose the last {{ $value | humanizeDuration }}. Run millrace doctor, which has the last failure."

@@ -23,6 +23,16 @@ describe('millrace doctor', () => {
     await expect.poll(bucket).toMatchObject([{ severity: 'ok' }])
   })
 
+  it('shows the age of the newest restore point, as the console does', async () => {
+    await using cluster = await createTestCluster({ nodes: 3, tieredStorage: true, console: true })
+    await cluster.client.admin.backUpCluster()
+    const results = jsonLines(await run(['doctor', '--json', ...(await asMonitor(cluster))]))
+    for (const name of ['backups', 'settings'])
+      expect(results.filter(({ check }) => check === name)).toMatchObject([{ severity: 'ok' }])
+    const overview = async () => (await fetch(cluster.console)).text()
+    await expect.poll(overview, { timeout: 60_000 }).toContain('The newest restore point has the state of')
+  })
+
   it('names the broker that advertises a wrong address, with exit code 1', async () => {
     const [port] = await freePorts(1)
     const properties = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` }

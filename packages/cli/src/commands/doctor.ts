@@ -2,6 +2,7 @@ import { addressText } from '@millrace/base'
 import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
 import {
   checkAddresses,
+  checkBackups,
   checkBucket,
   checkCertificates,
   checkClocks,
@@ -69,6 +70,7 @@ async function examine(client: Client, connection: ConnectionOptions): Promise<r
     ['versions', async () => checkVersions(await client.admin.features.describe())],
     ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
     ['bucket', async () => checkBucket(await ofDisks())],
+    ['backups', async () => checkBackups(await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
     ['clocks', async () => checkClocks(await reports)],
     ['permissions', () => checkPermissions(client.admin)],

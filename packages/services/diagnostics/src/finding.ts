@@ -14,6 +14,7 @@ export const FINDING_KINDS = [
   'disk-low',
   'replicas-behind',
   'uploads-behind',
+  'backup-old',
   'one-replica',
   'shared-rack',
   'no-spare-replica',

@@ -1,5 +1,6 @@
 export { checkAddresses } from './doctor/addresses.ts'
-export { checkBucket } from './doctor/bucket.ts'
+export { checkBackups, checkBucket } from './doctor/bucket.ts'
+export { backupText } from './judge/backups.ts'
 export { checkCertificates, expiringCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'

@@ -1,4 +1,4 @@
-import type { RemoteLog } from '@millrace/client'
+import type { BackupStatus, RemoteLog } from '@millrace/client'
 import type { Finding } from './finding.ts'
 
 /** What a cluster looked like at one time. Everything in it is prepared, so that pages only select and sort. */
@@ -18,6 +18,8 @@ export interface ClusterSnapshot {
   readonly groups: ReadonlyMap<string, GroupState>
   /** The worst first. What concerns many topics or groups is one finding without a subject; `risk` of each topic and group has its own. */
   readonly findings: readonly Finding[]
+  /** Absent if the cluster takes no restore points, or does not report them to this user. */
+  readonly backup?: BackupStatus | undefined
   readonly gaps: readonly Gap[]
 }
 

@@ -44,6 +44,7 @@ export class NodeBackups {
   metrics(into: Exposition): void {
     const { status, failures, uploadedBytes } = this.backups
     into.add(AGE, [], status.ageMs / 1000)
+    into.add(INTERVAL, [], status.intervalMs / 1000)
     into.add(BYTES, [], status.bytes)
     into.add(UNCOVERED, [], status.uncoveredTopics)
     into.add(FAILURES, [], failures)
@@ -74,6 +75,7 @@ const AGE = gauge(
   [],
   'Time since the newest restore point, or since the last check that nothing had changed.',
 )
+const INTERVAL = gauge('millrace_backup_interval_seconds', [], 'Configured time between two restore points.')
 const BYTES = gauge(
   'millrace_backup_bytes',
   [],

@@ -32,6 +32,7 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
   return {
     ...snapshot,
     brokers: seesCluster ? snapshot.brokers : [],
+    backup: seesCluster ? snapshot.backup : undefined,
     topics,
     groups,
     // A finding about many topics names some that this user may not see, and must not be missing where it is about visible ones.

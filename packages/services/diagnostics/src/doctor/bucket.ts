@@ -1,4 +1,5 @@
 import { listText } from '@millrace/base'
+import { backupStatusIn, backupText, judgeBackups } from '../judge/backups.ts'
 import { samplesOf } from '../watch/metrics-text.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import type { BrokerReports } from './cluster.ts'
@@ -59,4 +60,15 @@ export function checkBucket({ settings, metrics }: BrokerReports): readonly Chec
       return { check: 'bucket', severity, message: `${message}. ${brokers} nothing, so local logs grow.`, fix }
     })
   return orOk('bucket', found, 'The cluster owns its bucket.')
+}
+
+/** Reports the age of the newest restore point. A cluster without a bucket has no result. */
+export function checkBackups({ settings }: BrokerReports): readonly CheckResult[] {
+  const status = backupStatusIn(settings ?? new Map())
+  if (status === null) return []
+  const finding = judgeBackups(status)
+  if (finding !== null) return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: finding.fix }]
+  if (status.pointAt !== null) return orOk('backups', [], backupText(status))
+  const fix = 'Wait for the first one, or run millrace backup now.'
+  return [{ check: 'backups', severity: 'warning', message: backupText(status), fix }]
 }

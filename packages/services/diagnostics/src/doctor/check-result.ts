@@ -7,6 +7,7 @@ export interface CheckResult {
     | 'partitions'
     | 'disks'
     | 'bucket'
+    | 'backups'
     | 'settings'
     | 'versions'
     | 'clocks'

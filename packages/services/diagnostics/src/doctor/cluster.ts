@@ -20,8 +20,8 @@ const OWN_SETTINGS = [
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
   // Its directories and files, and their formats.
   /\.(dirs?|location|path)$|\.(key|trust)store\.type$|^migration\.source\.config$/,
-  // The bucket check reports this state.
-  /^remote\.log\.owner\.status$/,
+  // The checks of the bucket and of backups report these states.
+  /^(remote\.log\.owner|backup)\.status$/,
   // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]

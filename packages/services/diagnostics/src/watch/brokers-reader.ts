@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { type BrokerDescription, KafkaError } from '@millrace/client'
+import { type BackupStatus, type BrokerDescription, KafkaError } from '@millrace/client'
+import { backupStatusIn } from '../judge/backups.ts'
 import { BrokerTrack, minFreeBytesIn } from './broker-track.ts'
 import { askBroker, Chore, type Reading } from './reading.ts'
 
@@ -14,6 +15,9 @@ export class BrokersReader {
   /** By id, including those that are down. */
   brokers: readonly BrokerDescription[] = []
   tracks: ReadonlyMap<number, BrokerTrack> = new Map()
+  backup: BackupStatus | null = null
+  /** Whether a broker has reported restore points. Other clusters are spared the requests. */
+  private hasBackups = false
   private readonly disks = new Chore(MINUTE_MS)
 
   /** The ids of those that serve clients. */
@@ -34,6 +38,7 @@ export class BrokersReader {
     this.tracks = new Map(brokers.map(({ id }) => [id, this.tracks.get(id) ?? new BrokerTrack()]))
     this.controller = await reading.gaps.around('The active controller', () => activeController(reading, controllerId))
     await this.disks.ifDue(world, () => this.readDisks(reading))
+    if (this.hasBackups) this.backup = await reading.gaps.around('Restore points', () => admin.backupStatus(limits))
   }
 
   private async readDisks(reading: Reading): Promise<void> {
@@ -45,7 +50,9 @@ export class BrokersReader {
           const track = this.tracks.get(id) ?? new BrokerTrack()
           track.directoriesAt(directories, world.wallMs())
           // Without permission to describe configs, the free space is still known.
-          track.minFreeBytes = await admin.brokerConfigs(id, limits).then(minFreeBytesIn, () => track.minFreeBytes)
+          const settings = await admin.brokerConfigs(id, limits).catch(() => null)
+          if (settings !== null) track.minFreeBytes = minFreeBytesIn(settings)
+          this.hasBackups ||= backupStatusIn(new Map([[id, settings ?? []]])) !== null
           const isReported = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
           const why = 'The brokers do not report it. Apache Kafka does from version 3.3 on.'
           gaps.set('Space on the disks', isReported ? null : why)

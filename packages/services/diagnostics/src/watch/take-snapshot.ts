@@ -1,3 +1,4 @@
+import { judgeBackups } from '../judge/backups.ts'
 import type { Finding } from '../finding.ts'
 import { type Growing, judgeBroker } from '../judge/brokers.ts'
 import { judgeGroup } from '../judge/groups.ts'
@@ -41,7 +42,8 @@ export async function takeSnapshot(known: Known, { gaps, slices, world }: Readin
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
   )
-  const found = memory.dated([...ofBrokers, ...ofGroups, ...(risks as readonly Finding[])], takenMs)
+  const ofBackups = [judgeBackups(cluster.backup)].filter((finding) => finding !== null)
+  const found = memory.dated([...ofBrokers, ...ofBackups, ...ofGroups, ...(risks as readonly Finding[])], takenMs)
   for (const finding of found) {
     tell(finding, topics, groups)
     await slices.pause()
@@ -55,6 +57,7 @@ export async function takeSnapshot(known: Known, { gaps, slices, world }: Readin
     topicDefaults: known.topics.defaults,
     groups,
     findings: ranked(gathered([...found, ...reported])),
+    ...(cluster.backup !== null && { backup: cluster.backup }),
     gaps: gaps.list(cluster.running),
   }
 }

@@ -1,9 +1,9 @@
 import type { ConfigEntry } from '@millrace/client'
 import { expect, it } from 'vitest'
-import { checkBucket } from '../../src/index.ts'
+import { checkBackups, checkBucket } from '../../src/index.ts'
 
-function status(value: string): readonly ConfigEntry[] {
-  return [{ name: 'remote.log.owner.status', value, source: 'default', readOnly: true, documentation: null }]
+function status(value: string, name = 'remote.log.owner.status'): readonly ConfigEntry[] {
+  return [{ name, value, source: 'default', readOnly: true, documentation: null }]
 }
 
 it.each(['foreign', 'superseded', 'missing', 'outdated'])(
@@ -23,4 +23,16 @@ it.each(['foreign', 'superseded', 'missing', 'outdated'])(
 
 it('a cluster without a bucket has no result', () => {
   expect(checkBucket({ settings: new Map([[1, []]]) })).toEqual([])
+  expect(checkBackups({ settings: new Map([[1, []]]) })).toEqual([])
+})
+
+it.each([
+  ['recent', { failure: 'an election' }, 'ok', /42 s ago\.$/],
+  ['within a long interval', { ageMs: 3_600_000, intervalMs: 86_400_000 }, 'ok', /1 h ago/],
+  ['overdue', { ageMs: 3_600_000, failure: 'access denied' }, 'warning', /1 h ago.*failed: access denied/],
+  ['missing', { pointAt: null }, 'warning', /no restore point/],
+])('the newest restore point is reported if it is %s', (_, change, severity, message) => {
+  const backup = { pointAt: 1, ageMs: 42_000, intervalMs: 60_000, failure: null, uncoveredTopics: 0, ...change }
+  const settings = new Map([[1, status(JSON.stringify(backup), 'backup.status')]])
+  expect(checkBackups({ settings })).toMatchObject([{ severity, message: expect.stringMatching(message) as string }])
 })

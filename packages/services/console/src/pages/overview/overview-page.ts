@@ -1,5 +1,5 @@
 import { countOf, countText, html, type Markup } from '@millrace/base'
-import { type BrokerState, type ClusterSnapshot, type Finding, type Overview, overviewOf } from '@millrace/diagnostics'
+import { backupText, type BrokerState, type ClusterSnapshot, type Finding, type Overview, overviewOf } from '@millrace/diagnostics'
 import { endsPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
@@ -46,6 +46,7 @@ export function viewOf(newest: Newest, request: PageRequest): PageView {
       headline,
       findings: snapshot.findings,
       brokers: snapshot.brokers,
+      backup: snapshot.backup ?? null,
       ...newest,
       groupsBehind: groupsBehind(request).slice(0, 100),
     },
@@ -112,6 +113,7 @@ function clusterPart(newest: Newest, request: PageRequest): Markup {
     <section class="gap">
       ${brokerTable(shown, snapshot, caption)}
       ${shown.length < brokers.length && html`<p class="foot"><a href="/brokers">All ${countText(brokers.length)} brokers</a></p>`}
+      ${snapshot.backup !== undefined && html`<p class="foot">${backupText(snapshot.backup)}</p>`}
     </section>`
 }
 

@@ -1,0 +1,35 @@
+import { countOf, durationText } from '@millrace/base'
+import type { BackupStatus, ConfigEntry } from '@millrace/client'
+import type { Finding } from '../finding.ts'
+
+/** How long a restore point may be overdue, as in the alert MillraceBackupOld. */
+const MAX_DELAY_MS = 15 * 60_000
+
+/** The status in the settings of brokers, by ID. The lowest one takes the points, so it knows best. Null without a bucket. */
+export function backupStatusIn(settings: ReadonlyMap<number, readonly ConfigEntry[]>): BackupStatus | null {
+  const entries = [...settings].toSorted(([a], [b]) => a - b).flatMap(([, ofBroker]) => ofBroker)
+  return JSON.parse(entries.find(({ name }) => name === 'backup.status')?.value ?? 'null') as BackupStatus | null
+}
+
+/** Says how much a restore would lose now. */
+export function backupText({ pointAt, ageMs, uncoveredTopics }: BackupStatus): string {
+  if (pointAt === null) return `The cluster has taken no restore point in ${durationText(ageMs)}.`
+  const uncovered = uncoveredTopics === 0 ? '' : `, and does not cover ${countOf(uncoveredTopics, 'topic')}`
+  return `The newest restore point has the state of ${durationText(ageMs)} ago${uncovered}.`
+}
+
+/** A finding if the next restore point is long overdue; otherwise null. */
+export function judgeBackups(status: BackupStatus | null): Finding | null {
+  if (status === null || status.ageMs <= status.intervalMs + MAX_DELAY_MS) return null
+  const failure = status.failure === null ? '' : ` The last attempt failed: ${status.failure.replace(/\.$/, '')}.`
+  return {
+    kind: 'backup-old',
+    severity: 'warning',
+    message: backupText(status) + failure,
+    brief: 'restore points are overdue',
+    fix: 'Run millrace backup now, which shows the progress of the upload or what prevents it.',
+    subject: null,
+    sinceMs: null,
+    dueMs: null,
+  }
+}
