@@ -22,7 +22,7 @@ const TIMESTAMPS = 'timestamps'
 
 /**
  * Offsets order the values of a key only as long as the key stays in its partition. So the index stores the topic and its number of partitions. When
- * they have changed, or a second topic writes to the index, timestamps are the versions from then on. They are larger than offsets.
+ * they have changed, the cluster was restored, or a second topic writes to the index, timestamps are the versions from then on. They are larger than offsets.
  */
 export class Versions {
   private readonly indices: Indices
@@ -82,8 +82,8 @@ export class Versions {
   }
 
   private async describe(topic: string): Promise<string> {
-    const { id, partitions } = await this.context.topic(topic)
-    const present = `offsets of topic ${id} with ${partitions} partitions`
+    const { id, partitions, restores } = await this.context.topic(topic)
+    const present = `offsets of topic ${id} with ${partitions} partitions${restores === undefined ? '' : ` after restore ${restores}`}`
     this.topics.set(topic, present)
     return present
   }

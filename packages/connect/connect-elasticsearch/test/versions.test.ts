@@ -26,7 +26,7 @@ it('stores the newest values when two tasks begin an index together, with a topi
   expect(stored).toEqual([{ value: 'new' }, { value: 'new' }])
 })
 
-it('stores the values of a topic that was created again, although its offsets are smaller', async () => {
+it.each([['created again', { id: 'second' }], ['restored', { id: 'first', restores: 1 }]])('stores the values of a topic that was %s, although its offsets are smaller', async (_, later) => {
   await using cluster = await FakeCluster.start()
   const store = async (topic: TopicDescription, offset: number, value: string): Promise<void> => {
     await using sink = await runSink(
@@ -38,7 +38,7 @@ it('stores the values of a topic that was created again, although its offsets ar
   }
   await store({ id: 'first', partitions: 1 }, 1_000, 'old')
   expect(cluster.documents.get('orders/key')?.version).toBe(1_000)
-  await store({ id: 'second', partitions: 1 }, 0, 'new')
+  await store({ ...later, partitions: 1 }, 0, 'new')
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
 })
 

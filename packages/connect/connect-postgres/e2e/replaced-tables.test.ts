@@ -258,6 +258,34 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
     await expect.poll(() => statusOf(run)).toContain(STAY)
   })
 
+  /** The offsets of a restore point that has so many rows of the snapshot. The slot then passes the deletion of the first row. */
+  async function restoredOffsets(database: Database, rows: number): Promise<SourceRun['offsets']> {
+    await using run = await database.read(TRUNCATIONS)
+    const { sourcePartition, sourceOffset } = (await run.take(2))[rows - 1] ?? expect.unreachable()
+    const before = await database.confirmed()
+    await database.sql.query('DELETE FROM shop.orders WHERE id = 1; INSERT INTO shop.orders VALUES (3)')
+    await database.sql.query('INSERT INTO shop.orders VALUES (4)')
+    expect(await take(run, 3)).toBe('d1 c3 c4')
+    await commitUntil(run, async () => (await database.confirmed()) !== before)
+    return [{ sourcePartition, sourceOffset }]
+  }
+
+  it('in a restore of the cluster stops the connector, which offers a snapshot', async () => {
+    await using database = await createDatabase(server, `${ORDERS}, (2)`)
+    const offsets = await restoredOffsets(database, 2)
+    const refused = await database.read(TRUNCATIONS, { offsets })
+    await expect(refused.take(1)).rejects.toThrow(/Changes are missing.*restore.*snapshot\.mode=when_needed/)
+    await refused.stop().catch(() => undefined)
+    await using run = await database.read({ ...TRUNCATIONS, 'snapshot.mode': 'when_needed' }, { offsets })
+    expect(await take(run, 4)).toBe('t r2 r3 r4')
+  })
+
+  it('in a restore to the middle of its snapshot gets a truncation before the rows', async () => {
+    await using database = await createDatabase(server, `${ORDERS}, (2)`)
+    await using run = await database.read(TRUNCATIONS, { offsets: await restoredOffsets(database, 1) })
+    expect(await take(run, 4)).toBe('t r2 r3 r4')
+  })
+
   it('while its table had no key is named in the status if it gets no truncations', async () => {
     await using database = await createDatabase(server, `${ORDERS}, (2)`)
     const { sql } = database

@@ -77,7 +77,7 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
         overlap: NO_OVERLAP,
       }
     const tables = parts.last?.tables ?? tablesIn(offset)
-    const hasGap = before !== null && position === null
+    const hasGap = before === null ? hasPassedSnapshot(slot, offset) : position === null
     return await freshStart({ ...parts, server, replication, tables, hasGap }, { slot, isWanted, position })
   } finally {
     await closed(replication)
@@ -128,6 +128,12 @@ function knownPosition(
   if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot, log)
   if (offset !== null && slot?.isLost === true) throw slotLostError(config, slot)
   return null
+}
+
+/** Whether the slot has released changes to the rows of an incomplete snapshot, as when the Kafka cluster was restored to a point during that snapshot. */
+function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean {
+  if (slot === null || offset?.['system_id'] === undefined) return false
+  return slot.confirmed > positionOf(offset).change
 }
 
 /** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. WAL records begin at multiples of 8. */

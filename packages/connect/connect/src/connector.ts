@@ -134,6 +134,8 @@ export interface SourceTask<Config> {
 export interface TopicDescription {
   readonly id: string
   readonly partitions: number
+  /** Rises with each restore of the cluster, which keeps the ID but reuses the offsets after the restore point. Absent before the first one. */
+  readonly restores?: number
 }
 
 /** The topic of another cluster from which `millrace migrate` has copied the first records of a partition, with their offsets. */

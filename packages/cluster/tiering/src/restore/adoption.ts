@@ -1,4 +1,4 @@
-import { countOf } from '@millrace/base'
+import { countOf, RESTORE_GAP } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { objectKey, type ParsedName, parseObjectName, partitionFolder } from '../format/keys.ts'
 import { decodeManifest, decodePage, extentOf } from '../format/manifest.ts'
@@ -27,7 +27,7 @@ export interface Adoption {
 }
 
 /** How far leader epochs and head versions continue above the known ones, since the lost cluster may have used more. */
-export const RESTORE_GAP = 100_000
+export { RESTORE_GAP }
 
 /** A dry run reads the folders of running leaders, which may replace a manifest between the listing and its download. */
 const MAX_LISTINGS = 5

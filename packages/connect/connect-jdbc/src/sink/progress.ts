@@ -1,6 +1,6 @@
 // Records are redelivered after a crash of the sink or of the source. On a table that is ahead of them, some do harm that later records do not repair: a
 // delete cascades to newer rows, a large value is lost, a constraint is violated. So the transaction that writes such a table also records its progress.
-import { type Schema, type SinkContext, type SinkRecord, STRING, type TopicPartition } from '@millrace/connect'
+import { type Schema, type SinkContext, type SinkRecord, STRING, type TopicDescription, type TopicPartition } from '@millrace/connect'
 import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
@@ -10,6 +10,8 @@ import { advanced, isBefore, isSamePosition, type LogPosition, positionOf } from
 /** What is stored of a partition. */
 interface Applied {
   readonly topicId: string
+  /** As in `TopicDescription`. */
+  readonly restores?: number | undefined
   /** The offset after the last record. */
   readonly next: number
   /** The greatest timestamp so far. A later record at an earlier offset is another record. */
@@ -45,7 +47,7 @@ export class Progress {
   private known = new WeakMap<TopicPartition, Noted>()
   /** Notes that have the ID of another topic with the same name, until `inherit` has examined them. */
   private readonly foreign = new Map<TopicPartition, Noted & { readonly applied: Applied }>()
-  private readonly topicIds = new WeakMap<TopicPartition, string>()
+  private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
   /** The last offsets that this task has stored itself. They go back only when the partition is truncated. */
@@ -65,7 +67,7 @@ export class Progress {
   /** Queries the cluster, so it runs outside the database retry loop. */
   async identify(sources: Iterable<TopicPartition>): Promise<void> {
     for (const source of sources)
-      if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
+      if (!this.topics.has(source)) this.topics.set(source, await this.context.topic(source.topic))
   }
 
   /** Reads the notes of new partitions, outside of a transaction. */
@@ -84,9 +86,9 @@ export class Progress {
       const origin = await this.context.origin(source)
       this.foreign.delete(source)
       if (origin?.id !== applied.topicId) continue
-      const [topicId, next] = [this.topicIds.get(source) ?? '', Math.min(applied.next, origin.endOffset)]
+      const next = Math.min(applied.next, origin.endOffset)
       this.known.set(source, {
-        applied: { ...applied, topicId, next },
+        applied: { ...applied, ...this.identity(source), next },
         committed: Math.min(committed, origin.endOffset),
       })
     }
@@ -125,7 +127,7 @@ export class Progress {
     for (const step of steps) {
       const { source, offset } = step.record
       const { applied: former, committed } = this.noteBefore(step.record, notes)
-      const { applied, isDuplicate } = after(former ?? { ...BEGINNING, topicId: this.topicIds.get(source) ?? '' }, step)
+      const { applied, isDuplicate } = after(former ?? { ...BEGINNING, ...this.identity(source) }, step)
       notes.set(source, { applied, committed, offset })
       const mayBeDuplicate = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
       if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
@@ -201,6 +203,11 @@ export class Progress {
     }
   }
 
+  private identity(source: TopicPartition): Pick<Applied, 'topicId' | 'restores'> {
+    const topic = this.topics.get(source)
+    return { topicId: topic?.id ?? '', restores: topic?.restores }
+  }
+
   private keyOf({ topic, partition }: TopicPartition): readonly (string | number)[] {
     return [this.context.connector, topic, partition]
   }
@@ -219,8 +226,10 @@ export class Progress {
       for (const [committed, text] of page) {
         const applied = JSON.parse(String(text)) as Applied
         const note = { applied, committed: Number(committed) }
-        if (applied.topicId === this.topicIds.get(source)) found = note
-        else this.foreign.set(source, note)
+        const { topicId, restores } = this.identity(source)
+        if (applied.topicId !== topicId) this.foreign.set(source, note)
+        // After a restore, other records can have the noted offsets.
+        else found = applied.restores === restores ? note : { ...note, applied: { ...applied, restores, next: 0 } }
       }
     return found
   }

@@ -77,6 +77,16 @@ export function describeDuplicates(open: () => Promise<Place>): void {
       expect(await rowsOf('cut_off')).toEqual(folders.expected)
     })
 
+    it('does not take new records for those that had their offsets before a restore', async () => {
+      const { records, expected } = await create('restored', [1, 2, 3, 4, 5])
+      const topic = records[0]?.topic ?? ''
+      await using before = await runSink(jdbcSink, config(), { topics: { [topic]: { id: 'a', partitions: 1 } } })
+      await before.put(from(0, records.slice(0, 3)))
+      await using after = await runSink(jdbcSink, config(), { topics: { [topic]: { id: 'a', partitions: 1, restores: 1 } } })
+      await after.put(from(1, records.slice(3)))
+      expect(await rowsOf('restored')).toEqual(expected)
+    })
+
     it.each([
       ['migrated', 3],
       ['failed_over', 2],

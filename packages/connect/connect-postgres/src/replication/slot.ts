@@ -128,7 +128,7 @@ export async function gapAfter(
   if (identity.timeline !== server.timeline && (await hasLeft(position, identity, { server, replication })))
     return `the database was restored to a time before the offset ${at}`
   if (slot.confirmed <= position.committed) return null
-  return `the slot begins at ${lsnText(slot.confirmed)}, after the offset ${at}: it was recreated, or another client has consumed it`
+  return `the slot begins at ${lsnText(slot.confirmed)}, after the offset ${at}: it was recreated, or another client has consumed it, or the offset went back in a restore or failover of the Kafka cluster`
 }
 
 interface ServerLink {

@@ -21,16 +21,15 @@ export function addConnectorRoutes(place: RoutePlace): void {
 }
 
 function addReadingRoutes({ server, worker }: RoutePlace): void {
-  const { configs, statuses } = worker
   server.get('/connectors', async (request) => {
     const expand = [(request.query as { expand?: string | string[] }).expand ?? []].flat()
-    if (expand.length === 0) return configs.names
+    if (expand.length === 0) return worker.configs.names
     const parts = {
       status: (name: string) => statusOf(worker, name),
       info: (name: string) => infoOf(worker, known(worker, name)),
     }
     const wanted = Object.entries(parts).filter(([part]) => expand.includes(part))
-    const all = configs.names.map(async (name) => {
+    const all = worker.configs.names.map(async (name) => {
       const found = wanted.map(async ([part, read]) => [part, await read(name)] as const)
       return [[name, Object.fromEntries(await Promise.all(found))] as const]
     })
@@ -51,19 +50,19 @@ function addReadingRoutes({ server, worker }: RoutePlace): void {
   })
   server.get('/connectors/:name/tasks/:task/status', async (request) => {
     const [name, task] = [nameIn(request), taskIn(request)]
-    const status = statuses.task(name, task)
+    const status = worker.statuses.task(name, task)
     if (status === null) throw new RestError(404, `No status found for task ${name}-${task}`)
     return { id: task, ...shown(status) }
   })
   server.get('/connectors/:name/topics', async (request) => {
     if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
     const name = nameIn(request)
-    return { [name]: { topics: statuses.topicsOf(name) } }
+    return { [name]: { topics: worker.statuses.topicsOf(name) } }
   })
   server.put('/connectors/:name/topics/reset', async (request, reply) => {
     if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
     if (!worker.config['topic.tracking.allow.reset']) throw new RestError(403, 'Topic tracking reset is disabled.')
-    await statuses.resetTopics(nameIn(request))
+    await worker.statuses.resetTopics(nameIn(request))
     return reply.code(202).send()
   })
 }
@@ -75,18 +74,17 @@ function withoutMissing(error: unknown): readonly [] {
 }
 
 function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
-  const { configs } = worker
   const created = async (name: string, given: Properties, target?: TargetState): Promise<object> => {
     const config = withSecrets(worker, name, given)
     await checkConfig(worker, { name, ...config })
-    await configs.putConnector(name, { ...config, name }, target)
+    await worker.configs.putConnector(name, { ...config, name }, target)
     return infoOf(worker, known(worker, name))
   }
   server.post(
     '/connectors',
     rest.onLeader(async (request, reply) => {
       const { name, config, target } = newConnector(request.body)
-      if (configs.get(name) !== null) throw new RestError(409, `Connector ${name} already exists`)
+      if (worker.configs.get(name) !== null) throw new RestError(409, `Connector ${name} already exists`)
       const info = await created(name, config, target)
       return reply.code(201).header('location', locationOf(worker, name)).send(info)
     }),
@@ -95,7 +93,7 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
     '/connectors/:name/config',
     rest.onLeader(async (request, reply) => {
       const name = nameIn(request)
-      const isNew = configs.get(name) === null
+      const isNew = worker.configs.get(name) === null
       const info = await created(name, sameName(name, propertiesOf(request.body)))
       if (isNew) reply.code(201).header('location', locationOf(worker, name))
       return reply.send(info)
@@ -115,7 +113,7 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
   server.delete(
     '/connectors/:name',
     rest.onLeader(async (request, reply) => {
-      await configs.deleteConnector(connectorOf(worker, request).name)
+      await worker.configs.deleteConnector(connectorOf(worker, request).name)
       return reply.code(204).send()
     }),
   )
@@ -125,14 +123,13 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
       `/connectors/:name/${path}`,
       rest.onLeader(async (request, reply) => {
         const { name, target: before } = connectorOf(worker, request, 'Unknown connector ')
-        if (before !== target) await configs.putTarget(name, target)
+        if (before !== target) await worker.configs.putTarget(name, target)
         return reply.code(path === 'stop' ? 204 : 202).send()
       }),
     )
 }
 
 function addRestartRoutes({ server, worker, rest }: RoutePlace): void {
-  const { configs } = worker
   server.post(
     '/connectors/:name/restart',
     rest.onLeader(async (request, reply) => {
@@ -147,7 +144,7 @@ function addRestartRoutes({ server, worker, rest }: RoutePlace): void {
         return reply.code(204).send()
       }
       const status = await statusOf(worker, name)
-      await configs.requestRestart(wanted)
+      await worker.configs.requestRestart(wanted)
       return reply.code(202).send(restarting(status, wanted))
     }),
   )
@@ -248,11 +245,10 @@ interface ConnectorState {
 
 /** The status of a connector and its tasks, with their errors. */
 async function statusOf(worker: RestWorker, name: string): Promise<ConnectorState> {
-  const { configs, statuses } = worker
-  const [connector, stored] = [deniedStatus(worker) ?? statuses.connector(name), configs.get(name)]
+  const [connector, stored] = [deniedStatus(worker) ?? worker.statuses.connector(name), worker.configs.get(name)]
   if (connector === null || stored === null) throw new RestError(404, `No status found for connector ${name}`)
   const tasks = stored.tasks.flatMap((_, id) => {
-    const status = statuses.task(name, id)
+    const status = worker.statuses.task(name, id)
     return status === null ? [] : [{ id, ...shown(status) }]
   })
   return { name, connector: shown(connector), tasks, type: await typeOf(worker, stored.config) }

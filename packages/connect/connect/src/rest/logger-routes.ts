@@ -5,7 +5,7 @@ import type { RoutePlace } from './rest-server.ts'
 
 /** Shows and changes log levels, of this worker or of all (`scope=cluster`). */
 export function addLoggerRoutes({ server, worker }: RoutePlace): void {
-  const { levels, configs } = worker
+  const { levels } = worker
   server.get('/admin/loggers', async () => levels.all)
   server.get('/admin/loggers/:logger', async (request) => {
     const { logger } = request.params as { readonly logger: string }
@@ -21,7 +21,7 @@ export function addLoggerRoutes({ server, worker }: RoutePlace): void {
     if (wanted === undefined) throw new RestError(404, `invalid log level '${level}'.`)
     if ((request.query as { readonly scope?: string }).scope?.toLowerCase() !== 'cluster')
       return levels.set(logger, wanted)
-    await configs.putLevel(logger, wanted)
+    await worker.configs.putLevel(logger, wanted)
     return reply.code(204).send()
   })
 }

@@ -1,5 +1,5 @@
-import { type Logger, MillraceError } from '@millrace/base'
-import { type Client, type Consumer, isAccessError, type Producer } from '@millrace/client'
+import { type Logger, MillraceError, restoreCount } from '@millrace/base'
+import { type Client, type Consumer, isAccessError, type Producer, type TopicMetadata } from '@millrace/client'
 import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
 import { ensureTopic } from '../topics.ts'
@@ -22,6 +22,8 @@ export interface TopicLogParts {
   readonly denials: WorkerDenials
   /** Called for each record, in order per partition. It must not throw. */
   readonly apply: (record: StoredRecord) => void
+  /** Called when the cluster was restored to an earlier point. What was applied may be lost, so the log must be replaced. */
+  readonly restored?: () => void
 }
 
 export interface StoredRecord {
@@ -47,6 +49,8 @@ export class TopicLog {
   private readonly positions = new Map<number, number>()
   /** The records that were applied before they were read, by key. */
   private readonly ahead = new Map<string, StoredRecord>()
+  /** The topic's `restoreCount` when it was first read. */
+  private restores: number | null = null
   private consumer: Consumer | null = null
   private waiting: PromiseWithResolvers<void>[] = []
   private reading: Promise<void> = Promise.resolve()
@@ -70,6 +74,8 @@ export class TopicLog {
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
   async write(records: readonly NewRecord[], producer = this.parts.producer): Promise<void> {
     const { topic } = this
+    // The producer of a task writes positions, which would skip what a restore has lost.
+    if (producer !== this.parts.producer) await this.checkHistory()
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.reached(partition, offset + 1)))
   }
@@ -93,6 +99,17 @@ export class TopicLog {
     return this.nextSearch
   }
 
+  /** Rejects if the cluster was restored since the topic was first read. */
+  async checkHistory(): Promise<TopicMetadata> {
+    const topic = await this.parts.client.admin.describeTopic(this.topic)
+    this.restores ??= restoreCount(topic)
+    if (restoreCount(topic) <= this.restores) return topic
+    this.parts.restored?.()
+    throw new MillraceError('UNREACHABLE', 'The cluster was restored, and the worker is reloading its state.', {
+      retriable: true,
+    })
+  }
+
   async close(): Promise<void> {
     this.closing.abort()
     this.consumer?.close()
@@ -101,7 +118,7 @@ export class TopicLog {
   }
 
   private async searchEnd(): Promise<void> {
-    const { partitions } = await this.parts.client.admin.describeTopic(this.topic)
+    const { partitions } = await this.checkHistory()
     const ends = await Promise.all(partitions.map((_, at) => this.parts.client.admin.offsets(this.topic, at)))
     await Promise.all(ends.map(({ latest }, at) => this.reached(at, latest)))
   }
@@ -167,7 +184,8 @@ export class TopicLog {
 
   private async readOn(): Promise<void> {
     const { topic, positions } = this
-    const { partitions } = await this.parts.client.admin.describeTopic(topic)
+    const { partitions } = await this.checkHistory()
+    if (this.closing.signal.aborted) return
     const assign = partitions.map((_, partition) => ({
       topic,
       partition,

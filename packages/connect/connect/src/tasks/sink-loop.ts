@@ -1,3 +1,4 @@
+import { restoreCount } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -241,8 +242,9 @@ export class SinkLoop<Config> {
       seek: (position: SinkOffset) => this.seek(position),
       reject: (record: SinkRecord, error: Error, mode?: FailureMode | null) => conversion.reject(record, error, mode),
       topic: async (name: string) => {
-        const { topicId: id, partitions } = await client.admin.describeTopic(name)
-        return { id, partitions: partitions.length }
+        const topic = await client.admin.describeTopic(name)
+        const restores = restoreCount(topic)
+        return { id: topic.topicId, partitions: topic.partitions.length, ...(restores > 0 && { restores }) }
       },
       origin: (partition: TopicPartition) => partitionOrigin({ admin: client.admin, log: context.log }, partition),
       requestCommit: () => this.commitRequest.abort(),

@@ -3,6 +3,7 @@ import type { Client, Producer } from '@millrace/client'
 import { Connections } from '../connections.ts'
 import type { Connector } from '../connector.ts'
 import { WorkerDenials } from '../denials.ts'
+import { pause } from '../pause.ts'
 import { RestServer } from '../rest/rest-server.ts'
 import { ConfigProviders } from '../settings/config-providers.ts'
 import { hasSecretName } from '../settings/hidden-values.ts'
@@ -28,6 +29,18 @@ export interface WorkerOptions {
   readonly failed?: (error: Error) => void
 }
 
+/** What a worker has read from its topics, and what writes to them. A restore of the cluster invalidates all of it. */
+interface WorkerState {
+  readonly producer: Producer
+  readonly configs: ConfigStore
+  readonly statuses: StatusStore
+  readonly offsets: OffsetStore
+  readonly planner: Planner
+  isOutdated: boolean
+}
+
+const RELOAD_RETRY_MS = 1_000
+
 /** A worker: it runs its share of the connectors' tasks, and serves Kafka Connect's REST API. */
 export class Worker implements AsyncDisposable {
   /** For the topics and the group of the worker itself. */
@@ -41,14 +54,10 @@ export class Worker implements AsyncDisposable {
   /** They are redacted in errors. */
   readonly secrets = SECRETS
   readonly providers: ConfigProviders
-  readonly configs: ConfigStore
-  readonly statuses: StatusStore
-  readonly offsets: OffsetStore
   readonly budget: MemoryBudget
-  private readonly producer: Producer
   private readonly rest: RestServer
-  private readonly planner: Planner
   private readonly failed: (error: Error) => void
+  private state: WorkerState
   private assignments_: Assignments | null = null
   private url_ = ''
   private stopping: Promise<void> | null = null
@@ -65,29 +74,25 @@ export class Worker implements AsyncDisposable {
     this.plugins = new Plugins(connectors, config['plugin.path'], this.log, { onlyPaths })
     this.providers = new ConfigProviders(config.properties, this.secrets)
     this.budget = new MemoryBudget(config['memory.bytes'])
-    this.producer = this.client.producer({ lingerMs: 0 })
-    const parts = { client: this.client, producer: this.producer, log: this.log, denials: this.denials }
-    this.configs = new ConfigStore(topicSettings(config, 'config'), parts)
-    this.statuses = new StatusStore(topicSettings(config, 'status'), parts)
-    this.offsets = new OffsetStore(topicSettings(config, 'offset'), parts)
+    this.state = this.createState()
     this.rest = new RestServer(this, connections.authenticator())
-    this.planner = new Planner({
-      ...parts,
-      connections,
-      config,
-      configs: this.configs,
-      statuses: this.statuses,
-      plugins: this.plugins,
-      providers: this.providers,
-      secrets: this.secrets,
-      reporter: () => this.reporter,
-      everyoneHasSeen: (offset) => this.assignments.everyoneHasSeen(offset),
-    })
+  }
+
+  get configs(): ConfigStore {
+    return this.state.configs
+  }
+
+  get statuses(): StatusStore {
+    return this.state.statuses
+  }
+
+  get offsets(): OffsetStore {
+    return this.state.offsets
   }
 
   /** Whether it has begun to join its group, so that it can serve requests. */
   get isReady(): boolean {
-    return this.assignments_ !== null
+    return this.assignments_ !== null && !this.state.isOutdated
   }
 
   /** Which tasks this worker has, and who has the others. */
@@ -102,11 +107,58 @@ export class Worker implements AsyncDisposable {
 
   /** Resolves when the worker is a member of its group and serves the REST API. */
   async start(): Promise<void> {
-    const { configs, statuses, offsets } = this
-    await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
-    // A killed worker may have left a transaction open in the offsets topic. Only callers that need an offset wait for it.
-    await Promise.all([configs.topic.readToEnd(), statuses.load()])
+    await loadState(this.state)
     this.url_ = await this.rest.listen()
+    await this.join()
+  }
+
+  private createState(): WorkerState {
+    const { client, config, connections, denials, log, plugins, providers, secrets } = this
+    const producer = client.producer({ lingerMs: 0 })
+    const parts = { client, producer, log, denials, restored: () => void this.reload(state) }
+    const configs = new ConfigStore(topicSettings(config, 'config'), parts)
+    const statuses = new StatusStore(topicSettings(config, 'status'), parts)
+    const offsets = new OffsetStore(topicSettings(config, 'offset'), parts)
+    const planner = new Planner({
+      ...parts,
+      connections,
+      config,
+      configs,
+      statuses,
+      plugins,
+      providers,
+      secrets,
+      reporter: () => this.reporter,
+      everyoneHasSeen: (offset) => this.assignments.everyoneHasSeen(offset),
+    })
+    const state: WorkerState = { producer, configs, statuses, offsets, planner, isOutdated: false }
+    return state
+  }
+
+  /** Starts again from the topics. With its former offsets, a source would skip the records that the restore has lost. Never rejects. */
+  private async reload(outdated: WorkerState): Promise<void> {
+    if (outdated !== this.state || !this.isReady) return
+    outdated.isOutdated = true
+    this.log.warn({}, 'the cluster was restored: stopping all tasks, and reloading connectors and offsets')
+    await Promise.allSettled([discardState(outdated), this.assignments.close()])
+    while (this.stopping === null) {
+      const state = this.createState()
+      try {
+        await loadState(state)
+        if (this.stopping !== null) return await discardState(state)
+        this.state = state
+        // A failure to join is reported through `failed`.
+        return await this.join().catch(() => undefined)
+      } catch (error) {
+        this.log.warn({ error }, 'cannot reload connectors and offsets, retrying')
+        await discardState(state)
+        await pause(RELOAD_RETRY_MS)
+      }
+    }
+  }
+
+  private async join(): Promise<void> {
+    const { state } = this
     const divided = Promise.withResolvers<void>()
     this.assignments_ = new Assignments({
       client: this.client,
@@ -115,11 +167,14 @@ export class Worker implements AsyncDisposable {
       log: this.log,
       denials: this.denials,
       url: this.url_,
-      runnerOf: (connector, task, mayWrite) => this.runnerOf(connector, task, mayWrite),
+      runnerOf: (connector, task, mayWrite) => this.runnerOf(connector, task, () => !state.isOutdated && mayWrite()),
       divided: (isLeader, generation) => {
         divided.resolve()
+        if (state.isOutdated) return
+        // A restore removes all members of the group, so even a worker without tasks comes here after one.
+        state.configs.topic.checkHistory().catch(() => undefined)
         this.statuses.follow(generation)
-        this.planner.lead(isLeader)
+        this.state.planner.lead(isLeader)
       },
       failed: (error) => {
         divided.reject(error)
@@ -128,7 +183,7 @@ export class Worker implements AsyncDisposable {
     })
     this.configs.listen({
       changed: (connector) => {
-        this.planner.changed(connector)
+        this.state.planner.changed(connector)
         void this.assignments.refresh()
       },
       committed: () => void this.assignments.refresh(),
@@ -142,7 +197,7 @@ export class Worker implements AsyncDisposable {
 
   /** Reconfigures the tasks of a connector. It has an effect only on the leader. */
   plan(connector: string): void {
-    this.planner.changed(connector)
+    this.state.planner.changed(connector)
   }
 
   /** Stops the tasks, commits what they have done, and leaves the group. Never rejects. */
@@ -156,7 +211,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private async shutDown(): Promise<void> {
-    this.planner.lead(false)
+    this.state.planner.lead(false)
     await this.assignments_?.close()
     await this.rest.close()
     await Promise.all([this.configs, this.statuses, this.offsets].map(({ topic }) => topic.close()))
@@ -169,13 +224,14 @@ export class Worker implements AsyncDisposable {
   }
 
   private runnerOf(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
+    const { client, config, connections, plugins, providers, secrets, offsets, statuses, budget } = this
     const name = `${connector}-${task}`
     const log = this.levels.logger('org.apache.kafka.connect.tasks', this.log).child({ connector, task })
     return new TaskRunner({
       connector,
       task,
       log,
-      resources: this,
+      resources: { client, config, connections, plugins, providers, secrets, offsets, statuses, budget },
       mayWrite,
       reporter: () => this.reporter,
       report: (status) =>
@@ -191,6 +247,7 @@ export class Worker implements AsyncDisposable {
 
   /** The status of a task whose connector was deleted is deleted, too. */
   private async putStatus(connector: string, task: number, status: Status): Promise<void> {
+    if (this.state.isOutdated) return
     await this.configs.topic.readToEnd()
     const isDeleted = this.configs.get(connector) === null
     await this.statuses.putTask(connector, task, isDeleted ? null : this.secrets.hideInStatus(status))
@@ -205,11 +262,23 @@ export class Worker implements AsyncDisposable {
 
   private restart({ connector, includeTasks, onlyFailed }: RestartRequest): void {
     const isWanted = (state: string | undefined): boolean => !onlyFailed || state === 'FAILED'
-    if (isWanted(this.statuses.connector(connector)?.state)) this.planner.changed(connector)
+    if (isWanted(this.statuses.connector(connector)?.state)) this.state.planner.changed(connector)
     if (!includeTasks) return
     for (const own of this.assignments.tasks)
       if (own.connector === connector && isWanted(own.runner.state)) own.runner.restart()
   }
+}
+
+async function loadState({ configs, statuses, offsets }: WorkerState): Promise<void> {
+  await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
+  // A killed worker may have left a transaction open in the offsets topic. Only callers that need an offset wait for it.
+  await Promise.all([configs.topic.readToEnd(), statuses.load()])
+}
+
+async function discardState({ producer, planner, configs, statuses, offsets }: WorkerState): Promise<void> {
+  planner.lead(false)
+  const closing = [configs, statuses, offsets].map(({ topic }) => topic.close())
+  await Promise.allSettled([producer.close({ timeoutMs: 0 }), ...closing])
 }
 
 function topicSettings(config: WorkerConfig, kind: 'config' | 'offset' | 'status'): TopicLogSettings {

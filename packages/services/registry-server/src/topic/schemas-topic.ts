@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError, restoreCount } from '@millrace/base'
 import { type Admin, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
 
 /** The end of the log, and the ID of its topic. */
@@ -27,17 +27,18 @@ export class SchemasTopic {
     this.transactionalId = transactionalId
   }
 
-  /** The topic ID, which changes when the topic is recreated. */
+  /** Changes when the topic is recreated, or its cluster is restored to an earlier point. */
   async id(limits: CallOptions): Promise<string> {
-    return (await this.describe(limits)).topicId
+    return logId(await this.describe(limits))
   }
 
   /** Rejects with `MillraceError` CONFIG_INVALID if it can't be used. */
   async open(limits: CallOptions): Promise<OpenedTopic> {
-    const { topicId, partitions } = await this.describe(limits)
+    const topic = await this.describe(limits)
+    const { partitions } = topic
     if (partitions.length !== 1) throw this.unusable(`has ${partitions.length} partitions instead of one`, OTHER_TOPIC)
     const { policy, deleteRetentionMs } = await this.settings(limits)
-    if (policy === 'compact') return { topicId, deleteRetentionMs }
+    if (policy === 'compact') return { topicId: logId(topic), deleteRetentionMs }
     const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }
@@ -110,6 +111,10 @@ const UNSEEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
 ])
+
+function logId(topic: TopicMetadata): string {
+  return `${topic.topicId}/${restoreCount(topic)}`
+}
 
 function nullFor(codes: ReadonlySet<ErrorCode>): (error: unknown) => null {
   return (error) => {
