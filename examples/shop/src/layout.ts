@@ -14,6 +14,7 @@ export const TOPICS: readonly NewTopic[] = [
   { name: 'customers', partitions: 1, configs: COMPACTED },
   { name: 'orders', partitions: 2 },
   { name: 'revenue', partitions: 1, configs: COMPACTED },
+  { name: 'reminders', partitions: 1 },
   { name: 'invoices', partitions: 2, configs: TIERED },
   { name: 'emails', partitions: 1 },
   { name: 'emails.dead', partitions: 1 },
@@ -23,7 +24,7 @@ export const TOPICS: readonly NewTopic[] = [
 export const SERVICES = {
   checkout: { user: 'checkout', kind: 'producer', topics: ['orders'] },
   customers: { user: 'customers', kind: 'connector', group: 'customers-worker', outputs: ['customers'] },
-  revenue: { user: 'revenue', kind: 'streams', name: 'revenue', topics: ['orders', 'customers'], outputs: ['revenue'] },
+  revenue: { user: 'revenue', kind: 'streams', name: 'revenue', topics: ['orders', 'customers'], outputs: ['revenue', 'reminders'] },
   reports: { user: 'reports', kind: 'connector', group: 'reports-worker', name: 'reports', topics: ['revenue'] },
   billing: {
     user: 'billing',

@@ -37,6 +37,11 @@ export interface Email {
   readonly subject: string
 }
 
+/** Asks the customer to review an order. */
+export interface Reminder {
+  readonly orderId: string
+}
+
 /** The start of the hour that contains `time`, as in `2026-01-31T12:00:00Z`. */
 export function startOfHour(time: Date): string {
   return `${time.toISOString().slice(0, 13)}:00:00Z`

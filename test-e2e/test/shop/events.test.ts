@@ -8,7 +8,7 @@ describe.skipIf(!HAS_DATABASE)('the shop on a secured cluster', () => {
   const runner = new EventRunner()
   afterAll(() => runner.close())
 
-  it.for(['schema-evolved', 'acl-billing+kill-revenue', 'broker-killed'])(
+  it.for(['schema-evolved', 'acl-billing+kill-revenue', 'broker-killed', 'cluster-lost'])(
     'agrees with its ledger after %s',
     { timeout: 900_000 },
     async (names) => {

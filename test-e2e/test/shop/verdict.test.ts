@@ -16,12 +16,14 @@ const [A, B, UNKNOWN] = [
 ]
 const DE = { hour, country: 'DE', orders: 2, cents: 350 }
 const WITH_UNKNOWN = { ...DE, orders: 3, cents: 357 }
+const NOTIFIED = { emailsSent: ['a', 'b', 'unknown'], reminders: ['a', 'b', 'unknown'] }
 
 /** Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written. */
 const CLEAN: Facts = {
   orders: [order('a', 'DE', 100), order('b', 'DE', 250), { ...order('unknown', 'DE', 7), acknowledgement: null }],
   invoices: [A, B],
   revenue: [DE],
+  reminders: ['a', 'b'],
   emailsSent: ['a', 'b'],
   deadLetters: ['b'],
   sentBack: ['b'],
@@ -30,7 +32,7 @@ const CLEAN: Facts = {
 
 it.each<[string, Partial<Facts>]>([
   ['an order with an unknown outcome counts nowhere', {}],
-  ['it counts everywhere', { invoices: [A, B, UNKNOWN], revenue: [WITH_UNKNOWN], emailsSent: ['a', 'b', 'unknown'] }],
+  ['it counts everywhere', { invoices: [A, B, UNKNOWN], revenue: [WITH_UNKNOWN], ...NOTIFIED }],
   ['an e-mail is sent twice', { emailsSent: ['a', 'b', 'a'] }],
   ['two dead letters of one e-mail are each sent back', { deadLetters: ['b', 'b'], sentBack: ['b', 'b'] }],
 ])('the verdict is clean if %s', (_, change) => {
@@ -38,7 +40,7 @@ it.each<[string, Partial<Facts>]>([
 })
 
 it.each<[string, Partial<Facts>, RegExp]>([
-  ['nothing was sold', { orders: [], invoices: [], revenue: [], emailsSent: [] }, /^no order was acknowledged/],
+  ['nothing was sold', { orders: [], invoices: [], revenue: [], reminders: [], emailsSent: [] }, /^no order was acknowledged/],
   ['a service is behind', { lag: { billing: 3 } }, /billing has not processed: 3/],
   ['an invoice is missing', { invoices: [A] }, /without an invoice: 1, such as order b/],
   ['an order is billed twice', { invoices: [A, B, A] }, /several invoices: 1, such as order a/],
@@ -52,14 +54,17 @@ it.each<[string, Partial<Facts>, RegExp]>([
   ['an unknown order counts only in revenue', { revenue: [WITH_UNKNOWN] }, /is 357 cents/],
   [
     'an unknown order is billed but not in revenue',
-    { invoices: [A, B, UNKNOWN], emailsSent: ['a', 'b', 'unknown'] },
+    { invoices: [A, B, UNKNOWN], ...NOTIFIED },
     /the ledger has 357 cents/,
   ],
   [
     'an unknown order is billed twice',
-    { invoices: [A, B, UNKNOWN, UNKNOWN], revenue: [WITH_UNKNOWN], emailsSent: ['a', 'b', 'unknown'] },
+    { invoices: [A, B, UNKNOWN, UNKNOWN], revenue: [WITH_UNKNOWN], ...NOTIFIED },
     /several invoices/,
   ],
+  ['a timer is lost', { reminders: ['a'] }, /without a reminder: 1, such as order b/],
+  ['a timer fires twice', { reminders: ['a', 'b', 'a'] }, /several reminders: 1, such as order a/],
+  ['a timer outlives its order', { reminders: ['a', 'b', 'x'] }, /reminders that match no order/],
   ['an e-mail is missing', { emailsSent: ['a', 'a'] }, /without an e-mail: 1, such as order b/],
   [
     'an e-mail announces an invoice that does not exist',

@@ -1,10 +1,14 @@
-// Revenue: a streams application that joins each order with its customer, and adds up each hour by country.
+// Revenue: a streams application that joins each order with its customer, and adds up each hour by country. A timer follows up on each order.
 import { json } from '@millrace/client'
 import { count, streams, sum } from '@millrace/streams'
-import { type Customer, ORDER_V1, startOfHour } from '../records.ts'
+import { type Customer, ORDER_V1, type Reminder, startOfHour } from '../records.ts'
 import { client, registry, variable } from './environment.ts'
 
+/** A real shop would wait for days. */
+const REMINDER_DELAY_MS = 3_000
+
 interface Sale {
+  readonly orderId: string
   readonly hour: string
   readonly cents: number
 }
@@ -14,14 +18,16 @@ const app = streams('revenue')
 const sales = app
   .stream('orders', { value: registry.avro({ schema: ORDER_V1 }) })
   .keyBy((order) => order.customerId)
-  .map((order): Sale => ({ hour: startOfHour(order.placedAt), cents: order.cents }))
+  .map((order): Sale => ({ orderId: order.id, hour: startOfHour(order.placedAt), cents: order.cents }))
 
 const customers = app.stream('customers', { value: json<Customer>() }).keyBy((customer) => customer.id)
 
-sales
+const byCustomer = sales
   .merge(customers)
   // The state is partitioned by this internal topic, so `orders` and `customers` can get more partitions at any time.
   .repartition('by-customer', { partitions: 2 })
+
+byCustomer
   // A first order usually arrives before its customer. A table join would drop it, so it waits in the state instead.
   .process('with-country', {
     state: { country: json<string>(), waiting: json<Sale[]>() },
@@ -42,6 +48,16 @@ sales
   .keyBy(({ hour, country }) => ({ hour, country }), { key: json<{ hour: string; country: string }>() })
   .aggregate('hourly', { orders: count(), cents: sum((sale) => sale.cents) })
   .to('revenue')
+
+byCustomer
+  .process('reminders', {
+    state: {},
+    onRecord(record, { timers }) {
+      if ('orderId' in record) timers.set(record.orderId, Date.now() + REMINDER_DELAY_MS, { clock: 'wall' })
+    },
+    onTimer: (orderId): Reminder[] => [{ orderId }],
+  })
+  .to('reminders')
 
 const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY') })
 process.once('SIGTERM', () => void worker.close())

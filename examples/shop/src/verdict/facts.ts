@@ -1,6 +1,6 @@
 // Gathers the evidence for a verdict from the ledger, the topics and PostgreSQL.
 import { type Client, json, type RecordHeader } from '@millrace/client'
-import type { Email, Invoice } from '../records.ts'
+import type { Email, Invoice, Reminder } from '../records.ts'
 import { query } from '../run/database.ts'
 import type { Facts, RevenueRow } from './judge.ts'
 import type { Ledger } from './ledger.ts'
@@ -16,7 +16,8 @@ export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: s
   // Effects are read before their causes, so that nothing seems to have happened without one.
   const lag = { billing: await ordersLag(client, 'billing'), revenue: await ordersLag(client, 'revenue') }
   const emailsSent = ledger.emails()
-  const revenue = await query<RevenueRow>(databaseUrl, REVENUE)
+  const revenue = await readRevenue(databaseUrl)
+  const reminders = await readTopic<Reminder>(client, 'reminders')
   const emails = await readTopic<Email>(client, 'emails')
   const deadLetters = await readTopic<Email>(client, 'emails.dead')
   const invoices = await readTopic<Invoice>(client, 'invoices')
@@ -25,11 +26,16 @@ export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: s
     orders: ledger.orders(),
     invoices: invoices.map(({ value }) => value),
     revenue,
+    reminders: reminders.map(({ value }) => value.orderId),
     emailsSent,
     deadLetters: deadLetters.map(({ value }) => value.orderId),
     sentBack: sentBack.map(({ value }) => value.orderId),
     lag,
   }
+}
+
+export function readRevenue(databaseUrl: string): Promise<readonly RevenueRow[]> {
+  return query<RevenueRow>(databaseUrl, REVENUE)
 }
 
 async function ordersLag(client: Client, group: string): Promise<number> {

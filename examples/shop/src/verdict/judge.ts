@@ -14,6 +14,7 @@ export interface Facts {
   readonly orders: readonly LedgerOrder[]
   readonly invoices: readonly Invoice[]
   readonly revenue: readonly RevenueRow[]
+  readonly reminders: readonly string[]
   readonly emailsSent: readonly string[]
   readonly deadLetters: readonly string[]
   readonly sentBack: readonly string[]
@@ -39,6 +40,7 @@ export function judge(facts: Facts): Verdict {
     ...behind.map(([group, records]) => `orders that ${group} has not processed: ${records}`),
     ...checkInvoices(placed, facts.invoices),
     ...checkRevenue(placed, facts.revenue),
+    ...checkReminders(placed, facts.reminders),
     ...checkEmails(placed, facts),
   ]
   return { orders: acknowledged.length, problems }
@@ -67,6 +69,19 @@ function checkRevenue(placed: readonly LedgerOrder[], rows: readonly RevenueRow[
       (key) =>
         `the revenue of ${key} is ${found.get(key) ?? 'missing'}, but the ledger has ${expected.get(key) ?? 'none'}`,
     )
+}
+
+function checkReminders(placed: readonly LedgerOrder[], reminders: readonly string[]): string[] {
+  const ids = new Set(placed.map(({ id }) => id))
+  const count = counter(reminders)
+  const missing = [...ids].filter((id) => count(id) === 0)
+  const repeated = [...ids].filter((id) => count(id) > 1)
+  const unfounded = reminders.filter((id) => !ids.has(id))
+  return [
+    ...report('orders without a reminder', missing),
+    ...report('orders with several reminders', repeated),
+    ...report('reminders that match no order', unfounded),
+  ]
 }
 
 function checkEmails(placed: readonly LedgerOrder[], { emailsSent, deadLetters, sentBack }: Facts): string[] {

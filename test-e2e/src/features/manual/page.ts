@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 export type Page =
   | 'scale'
   | 'disks'
+  | 'backups'
   | 'failures'
   | 'topics-and-groups'
   | 'security'

@@ -37,7 +37,8 @@ function openSite(settings: (id: number) => readonly string[], program?: NodePro
     settings: ({ id }, folder) => {
       const bucket = join(folder, 'bucket')
       mkdirSync(bucket, { recursive: true })
-      return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, ...settings(id)]
+      // A restore waits for the lease of the lost cluster.
+      return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, 'remote.log.owner.lease.ms=8000', ...settings(id)]
     },
   })
 }
@@ -60,7 +61,7 @@ export class Deployment implements Load {
   readonly shop: Shop
   /** Has the ledger, and the properties file and the log of each service. */
   readonly directory: string
-  /** Writes off what a failover has lost. */
+  /** Writes off what a failover or a restore has lost. */
   amend = (facts: Facts): Facts => facts
   #current: ShopSite
   readonly #sites: Site[]

@@ -4,6 +4,7 @@ import type { ShopEvent } from './event.ts'
 import { FAILOVER } from './failover.ts'
 import { MIGRATION } from './migration.ts'
 import { NODE_EVENTS, UPGRADE } from './node-events.ts'
+import { RESTORE_EVENTS } from './restore.ts'
 import { SERVICE_EVENTS } from './service-events.ts'
 import { TOPIC_EVENTS } from './topic-events.ts'
 
@@ -15,6 +16,7 @@ export const EVENTS: readonly ShopEvent[] = [
   MIGRATION,
   ...NODE_EVENTS,
   FAILOVER,
+  ...RESTORE_EVENTS,
 ]
 
 /** The events of a name such as `kill-billing`, or `kill-billing+broker-killed` for two at once. */

@@ -57,8 +57,6 @@ export const FAILOVER: ShopEvent = {
     await recomputeRevenue(deployment)
     for (const { user } of APPLICATIONS) pointTo(deployment, user, second)
     deployment.shop.start()
-    // The database may have released changes that only the lost site had received. The connector would then stop.
-    await deployment.configure('customers', { 'snapshot.mode': 'when_needed' })
   },
 }
 
@@ -138,12 +136,14 @@ async function writeOff({ shop, site }: Deployment): Promise<(facts: Facts) => F
   }
 }
 
-/** The state, the offsets and the results of streams end at different moments, so the totals are computed again from the orders that are left. */
+/** The state, the offsets and the results of streams end at different moments, so the totals and reminders are computed again from the orders that are left. */
 async function recomputeRevenue({ shop, site, directory }: Deployment): Promise<void> {
   const { admin } = site.client
   await admin.groups.delete('revenue')
   const topics = (await admin.listTopics()).map(({ name }) => name)
   await admin.deleteTopics(topics.filter((name) => name.startsWith('revenue-')))
+  for (const { partition } of (await admin.describeTopic('reminders')).partitions)
+    await admin.deleteRecords('reminders', partition, (await admin.offsets('reminders', partition)).latest)
   rmSync(join(directory, 'state'), { recursive: true })
   await admin.groups.resetOffsets('connect-reports', { to: 'latest' })
   await query(shop.databaseUrl, 'DELETE FROM revenue')

@@ -13,6 +13,7 @@ const WRITERS: Readonly<Record<string, Service>> = {
   customers: 'customers',
   orders: 'checkout',
   revenue: 'revenue',
+  reminders: 'revenue',
   invoices: 'billing',
   emails: 'billing',
   'emails.dead': 'emails',
