@@ -24,7 +24,13 @@ export const TOPICS: readonly NewTopic[] = [
 export const SERVICES = {
   checkout: { user: 'checkout', kind: 'producer', topics: ['orders'] },
   customers: { user: 'customers', kind: 'connector', group: 'customers-worker', outputs: ['customers'] },
-  revenue: { user: 'revenue', kind: 'streams', name: 'revenue', topics: ['orders', 'customers'], outputs: ['revenue', 'reminders'] },
+  revenue: {
+    user: 'revenue',
+    kind: 'streams',
+    name: 'revenue',
+    topics: ['orders', 'customers'],
+    outputs: ['revenue', 'reminders'],
+  },
   reports: { user: 'reports', kind: 'connector', group: 'reports-worker', name: 'reports', topics: ['revenue'] },
   billing: {
     user: 'billing',

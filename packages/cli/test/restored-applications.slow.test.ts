@@ -17,7 +17,11 @@ const PROPERTIES = {
 }
 const PATIENT = { timeout: 60_000 }
 const upTo = (length: number): string[] => Array.from({ length }, (_, at) => String(at + 1))
-const send = (cluster: TestCluster, ...values: string[]) => cluster.send('numbers', values.map((value) => ({ value })))
+const send = (cluster: TestCluster, ...values: string[]) =>
+  cluster.send(
+    'numbers',
+    values.map((value) => ({ value })),
+  )
 
 async function openSite(options: TestClusterOptions = {}) {
   const site = new Site()
@@ -55,20 +59,26 @@ describe('after a restore', { timeout: 180_000 }, () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
     const [numbers, stored, topics] = [new Numbers('numbers'), [] as unknown[], [] as TopicDescription[]]
     const connectors = [numbers.connector, collector(stored, topics)]
-    const start = () => startTestWorker(cluster, { connectors, properties: { 'exactly.once.source.support': exactlyOnce } })
+    const start = () =>
+      startTestWorker(cluster, { connectors, properties: { 'exactly.once.source.support': exactlyOnce } })
     let worker = await start()
     onTestFinished(() => worker.stop())
     const flow = async (id: number): Promise<void> => {
       numbers.available = id
       await until(() => worker.offsets.get('source', {})?.['id'] === id && stored.at(-1) === String(id))
-      await cluster.caughtUp('connect-sink')
+      const last = (await cluster.records('numbers')).at(-1)?.offset ?? 0
+      await until(async () => (await cluster.client.admin.groups.offsets('connect-sink')).some(({ offset }) => offset > last))
     }
     await create(worker, 'source', { 'connector.class': 'numbers' })
     await create(worker, 'sink', { 'connector.class': 'collector', topics: 'numbers' })
     await flow(3)
     await backUp()
     await flow(6)
-    await ask(worker, 'POST', '/connectors', { name: 'later', config: { 'connector.class': 'numbers' }, initial_state: 'STOPPED' })
+    await ask(worker, 'POST', '/connectors', {
+      name: 'later',
+      config: { 'connector.class': 'numbers' },
+      initial_state: 'STOPPED',
+    })
     expect(worker.configs.names).toContain('later')
     if (isRestarted) await worker.stop()
 
@@ -84,7 +94,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
 
   it('a running queue gets the jobs that were open at the point, and new ones at the offsets of lost ones', async () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
-    const client = createClient({ ...cluster.connection, onWarning: () => {} })
+    const client = createClient(cluster.connection)
     onTestFinished(() => client.close({ timeoutMs: 0 }))
     const [handled, saved] = [[] as unknown[], Promise.withResolvers<void>()]
     client
@@ -110,7 +120,11 @@ describe('after a restore', { timeout: 180_000 }, () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
     const { topicId } = await cluster.client.admin.describeTopic('numbers')
     await using second = await createTestCluster({ properties: { 'migration.source.config': propertiesFile(cluster) } })
-    await second.client.admin.createTopic({ name: 'copy', partitions: 1, configs: { 'mirror.source': `${topicId}:numbers` } })
+    await second.client.admin.createTopic({
+      name: 'copy',
+      partitions: 1,
+      configs: { 'mirror.source': `${topicId}:numbers` },
+    })
     await send(cluster, '1')
     await second.records('copy', { count: 1 })
     await backUp()

@@ -40,7 +40,11 @@ it.each<[string, Partial<Facts>]>([
 })
 
 it.each<[string, Partial<Facts>, RegExp]>([
-  ['nothing was sold', { orders: [], invoices: [], revenue: [], reminders: [], emailsSent: [] }, /^no order was acknowledged/],
+  [
+    'nothing was sold',
+    { orders: [], invoices: [], revenue: [], reminders: [], emailsSent: [] },
+    /^no order was acknowledged/,
+  ],
   ['a service is behind', { lag: { billing: 3 } }, /billing has not processed: 3/],
   ['an invoice is missing', { invoices: [A] }, /without an invoice: 1, such as order b/],
   ['an order is billed twice', { invoices: [A, B, A] }, /several invoices: 1, such as order a/],

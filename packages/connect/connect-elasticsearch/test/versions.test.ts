@@ -26,7 +26,10 @@ it('stores the newest values when two tasks begin an index together, with a topi
   expect(stored).toEqual([{ value: 'new' }, { value: 'new' }])
 })
 
-it.each([['created again', { id: 'second' }], ['restored', { id: 'first', restores: 1 }]])('stores the values of a topic that was %s, although its offsets are smaller', async (_, later) => {
+it.each([
+  ['created again', { id: 'second' }],
+  ['restored', { id: 'first', restores: 1 }],
+])('stores the values of a topic that was %s, although its offsets are smaller', async (_, later) => {
   await using cluster = await FakeCluster.start()
   const store = async (topic: TopicDescription, offset: number, value: string): Promise<void> => {
     await using sink = await runSink(

@@ -261,7 +261,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
   /** The offsets of a restore point that has so many rows of the snapshot. The slot then passes the deletion of the first row. */
   async function restoredOffsets(database: Database, rows: number): Promise<SourceRun['offsets']> {
     await using run = await database.read(TRUNCATIONS)
-    const { sourcePartition, sourceOffset } = (await run.take(2))[rows - 1] ?? expect.unreachable()
+    const { sourcePartition, sourceOffset } = (await run.take(2))[rows - 1] as SourceRecord
     const before = await database.confirmed()
     await database.sql.query('DELETE FROM shop.orders WHERE id = 1; INSERT INTO shop.orders VALUES (3)')
     await database.sql.query('INSERT INTO shop.orders VALUES (4)')

@@ -1,22 +1,31 @@
-// Measures what restore points cost: the latency of writes and transactions with and without them, and the requests to the bucket.
-// Takes about ten minutes, and needs the S3 server.
+// Measures what restore points cost: the latency of writes and transactions with and without them, the requests to the bucket, and the time of a restore.
+// Takes several minutes for each part, and needs the S3 server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { measureRestore, SHORT_LEASE } from './restore-time.ts'
 
-const USAGE = `npm run e2e -- backup-cost [--partitions 10000] [--written 1000] [--rate 500] [--seconds 120] [--interval 60] [--json]
+const PARTS = ['latency', 'requests', 'restore']
+const USAGE = `npm run e2e -- backup-cost [options]
 
---rate      writes of 1 kB with acks=all per second, beside a loop of transactions
---seconds   of each of the four phases: without, with, with and without points
---interval  the seconds between two points`
+  --part NAME     ${PARTS.join(', ')}; may be repeated (default: all). The run for latency also counts the requests.
+  --partitions N  of the cluster (default 10000)
+  --written N     partitions that are written to (default 1000)
+  --rate N        writes of 1 kB with acks=all per second, beside a loop of transactions (default 500)
+  --seconds N     with points; a quarter of that without them comes before and after it (default 120)
+  --interval N    seconds between two points (default 60)
+  --megabytes N   to restore (default 5000); the run needs four times as much disk space
+  --json          print the result as JSON`
 const options = program(USAGE, {
   partitions: '10000',
   written: '1000',
   rate: '500',
   seconds: '120',
   interval: '60',
+  megabytes: '5000',
+  part: PARTS,
   json: false,
 })
 const written = options.whole('written', 1)
@@ -24,6 +33,10 @@ const partitions = options.whole('partitions', written)
 const phaseMs = options.whole('seconds', 1) * 1000
 const intervalMs = options.whole('interval', 1) * 1000
 const rate = options.whole('rate', 1)
+const restoredBytes = options.whole('megabytes', 1) * 1e6
+const parts = options.values.part
+for (const part of parts) if (!PARTS.includes(part)) throw new Error(`--part ${part}: use one of ${PARTS.join(', ')}`)
+let running: TieredCluster | undefined
 
 const NEVER_MS = 86_400_000
 const TOPIC_PARTITIONS = 1000
@@ -39,6 +52,7 @@ class Samples {
   readonly writes: number[] = []
   readonly transactions: number[] = []
   requests = 0
+  durationMs = 0
 }
 
 async function load(client: Client, durationMs: number, into: Samples): Promise<void> {
@@ -68,7 +82,7 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
   await Promise.all([producer.close(), transactional.close()])
 }
 
-function summarize({ writes, transactions, requests }: Samples): Record<string, number> {
+function summarize({ writes, transactions, requests, durationMs }: Samples): Record<string, number> {
   const quantile = (samples: readonly number[], share: number): number =>
     Number(samples.toSorted((a, b) => a - b)[Math.ceil(share * samples.length) - 1]?.toFixed(1))
   return {
@@ -77,39 +91,63 @@ function summarize({ writes, transactions, requests }: Samples): Record<string, 
     'acks=all maximum (ms)': quantile(writes, 1),
     'Transaction p50 (ms)': quantile(transactions, 0.5),
     'Transaction p99 (ms)': quantile(transactions, 0.99),
-    'Requests per hour': Math.round((requests * 3_600_000) / (2 * phaseMs)),
+    'Requests per hour': Math.round((requests * 3_600_000) / durationMs),
   }
 }
 
-async function main(): Promise<boolean> {
-  await using site = await TieredCluster.start(SETTINGS)
-  cleanAtSignal(() => site.cluster.stop())
+async function measureLoad(site: TieredCluster): Promise<object> {
   const { admin } = site.client
   options.say(`Creating ${partitions} partitions`)
   await admin.createTopic({ name: 'written', partitions: written })
   for (let left = partitions - written; left > 0; left -= TOPIC_PARTITIONS)
     await admin.createTopic({ name: `idle-${left}`, partitions: Math.min(left, TOPIC_PARTITIONS) })
-  await load(site.client, phaseMs / 4, new Samples())
+  await load(site.client, phaseMs / 6, new Samples())
   const samples = { without: new Samples(), with: new Samples() }
-  for (const phase of ['without', 'with', 'with', 'without'] as const) {
+  const phases = parts.includes('latency') ? (['without', 'with', 'without'] as const) : (['with'] as const)
+  for (const phase of phases) {
     options.say(`Measuring ${phase} restore points`)
-    await admin.backUpCluster()
+    if (phase === 'with') await admin.backUpCluster()
     const changes = { 'backup.interval.ms': String(phase === 'with' ? intervalMs : NEVER_MS) }
     await admin.configs.alter([{ type: 'broker', changes }])
     // Otherwise the last point would fall on the end of the phase.
-    await load(site.client, intervalMs / 6, new Samples())
-    const before = await site.metric('requests_total')
-    await load(site.client, phaseMs, samples[phase])
+    if (phase === 'with') await load(site.client, intervalMs / 6, new Samples())
+    const [before, startMs] = [await site.metric('requests_total'), performance.now()]
+    await load(site.client, phase === 'with' ? phaseMs : phaseMs / 4, samples[phase])
     samples[phase].requests += (await site.metric('requests_total')) - before
+    samples[phase].durationMs += performance.now() - startMs
     const status = await admin.backupStatus()
     if (phase === 'with' && (status?.ageMs ?? Infinity) > 2 * intervalMs)
       throw new Error(`points are overdue: ${status?.failure}`)
   }
-  const results = { without: summarize(samples.without), with: summarize(samples.with) }
-  const rows = Object.entries(results.without).map(([name, value]) => [name, String(value), String(results.with[name])])
-  options.say(`\n${markdownTable(['', 'Without points', 'With points'], rows)}`)
-  if (options.values.json) process.stdout.write(`${JSON.stringify(results)}\n`)
+  const results = Object.fromEntries(phases.map((phase) => [phase, summarize(samples[phase])]))
+  const names = Object.keys(results['with'] ?? {})
+  const rows = names.map((name) => [name, ...Object.values(results).map((figures) => String(figures[name]))])
+  options.say(`\n${markdownTable(['Points', ...Object.keys(results)], rows)}\n`)
+  return results
+}
+
+async function onCluster<Result>(
+  settings: readonly string[],
+  measure: (site: TieredCluster) => Promise<Result>,
+): Promise<Result> {
+  await using site = await TieredCluster.start([...SETTINGS, `backup.interval.ms=${NEVER_MS}`, ...settings])
+  running = site
+  const result = await measure(site)
   site.hasFailed = false
+  return result
+}
+
+async function main(): Promise<boolean> {
+  cleanAtSignal(async () => running?.cluster.stop())
+  const results = parts.some((part) => part !== 'restore') ? await onCluster([], measureLoad) : {}
+  const restore = parts.includes('restore')
+    ? await onCluster([SHORT_LEASE], (site) => measureRestore(site, restoredBytes, (text) => options.say(text)))
+    : undefined
+  if (restore !== undefined)
+    options.say(
+      `\nRestored ${restore.bytes / 1e6} MB in ${restore.restoreSeconds} s, including ${restore.takeoverSeconds} s for the lease. The backup took ${restore.backupSeconds} s.`,
+    )
+  if (options.values.json) process.stdout.write(`${JSON.stringify({ ...results, restore })}\n`)
   return true
 }
 

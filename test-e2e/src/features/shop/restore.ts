@@ -39,7 +39,8 @@ function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
       const [orders, revenue] = [shop.ledger.orders(), await readRevenue(shop.databaseUrl)]
 
       const loss = { orders, revenue, lost: lostOrders(orders, await restore(site)) }
-      expect([...saved.intersection(loss.lost)], 'lost orders from before the point').toEqual([])
+      const lostTooEarly = [...saved].filter((id) => loss.lost.has(id))
+      expect(lostTooEarly, 'lost orders from before the point').toEqual([])
       expect(loss.lost.size, 'the orders after the point').toBeGreaterThan(0)
       if (services === 'killed') shop.start()
       deployment.amend = (facts) => writeOff(facts, loss)
@@ -50,7 +51,10 @@ function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
   }
 }
 
-export const RESTORE_EVENTS = [clusterLost('cluster-lost', 'running'), clusterLost('cluster-and-services-lost', 'killed')]
+export const RESTORE_EVENTS = [
+  clusterLost('cluster-lost', 'running'),
+  clusterLost('cluster-and-services-lost', 'killed'),
+]
 
 /** The point has dead letters that were sent back, and the timers of the last orders. Returns the orders that it must have. */
 async function takePoint({ shop, site }: Deployment): Promise<ReadonlySet<string>> {
@@ -67,7 +71,10 @@ async function takePoint({ shop, site }: Deployment): Promise<ReadonlySet<string
 async function startEmptyNodes(site: Site): Promise<void> {
   for (const { data } of site.cluster.nodes) rmSync(data, { recursive: true, force: true })
   await Promise.all(NODES.map((id) => site.start(id)))
-  await until('the new brokers', async () => (await site.client.admin.describeCluster()).brokers.length === NODES.length)
+  await until(
+    'the new brokers',
+    async () => (await site.client.admin.describeCluster()).brokers.length === NODES.length,
+  )
 }
 
 async function restore(site: Site): Promise<RestoreReport> {

@@ -1,6 +1,13 @@
 // Records are redelivered after a crash of the sink or of the source. On a table that is ahead of them, some do harm that later records do not repair: a
 // delete cascades to newer rows, a large value is lost, a constraint is violated. So the transaction that writes such a table also records its progress.
-import { type Schema, type SinkContext, type SinkRecord, STRING, type TopicDescription, type TopicPartition } from '@millrace/connect'
+import {
+  type Schema,
+  type SinkContext,
+  type SinkRecord,
+  STRING,
+  type TopicDescription,
+  type TopicPartition,
+} from '@millrace/connect'
 import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'

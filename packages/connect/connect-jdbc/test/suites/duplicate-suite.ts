@@ -82,7 +82,9 @@ export function describeDuplicates(open: () => Promise<Place>): void {
       const topic = records[0]?.topic ?? ''
       await using before = await runSink(jdbcSink, config(), { topics: { [topic]: { id: 'a', partitions: 1 } } })
       await before.put(from(0, records.slice(0, 3)))
-      await using after = await runSink(jdbcSink, config(), { topics: { [topic]: { id: 'a', partitions: 1, restores: 1 } } })
+      await using after = await runSink(jdbcSink, config(), {
+        topics: { [topic]: { id: 'a', partitions: 1, restores: 1 } },
+      })
       await after.put(from(1, records.slice(3)))
       expect(await rowsOf('restored')).toEqual(expected)
     })

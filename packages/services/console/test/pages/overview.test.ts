@@ -115,6 +115,8 @@ test('the throughput is a line also for the time in which nobody looked, and an 
 
 test('the overview has the age of the newest restore point, if the cluster takes any', () => {
   const backup = { pointAt: NOW_MS, ageMs: 42_000, intervalMs: 60_000, failure: null, uncoveredTopics: 2, bytes: 1 }
-  expect(read({ ...snapshot({}), backup })).toContain('restore point has the state of 42 s ago, and does not cover 2 topics')
+  expect(read({ ...snapshot({}), backup })).toContain(
+    'restore point has the state of 42 s ago, and does not cover 2 topics',
+  )
   expect(read(snapshot({}))).not.toContain('restore point')
 })

@@ -67,7 +67,8 @@ export function checkBackups({ settings }: BrokerReports): readonly CheckResult[
   const status = backupStatusIn(settings ?? new Map())
   if (status === null) return []
   const finding = judgeBackups(status)
-  if (finding !== null) return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: finding.fix }]
+  if (finding !== null)
+    return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: finding.fix }]
   if (status.pointAt !== null) return orOk('backups', [], backupText(status))
   const fix = 'Wait for the first one, or run millrace backup now.'
   return [{ check: 'backups', severity: 'warning', message: backupText(status), fix }]

@@ -1,5 +1,12 @@
 import { countOf, countText, html, type Markup } from '@millrace/base'
-import { backupText, type BrokerState, type ClusterSnapshot, type Finding, type Overview, overviewOf } from '@millrace/diagnostics'
+import {
+  backupText,
+  type BrokerState,
+  type ClusterSnapshot,
+  type Finding,
+  type Overview,
+  overviewOf,
+} from '@millrace/diagnostics'
 import { endsPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
