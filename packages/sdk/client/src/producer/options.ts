@@ -28,7 +28,7 @@ interface SendingOptions {
   readonly maxBatchBytes?: number
   /**
    * The maximum size of a request. A record that does not fit fails with MESSAGE_TOO_LARGE. Default: that of the client. Without either, requests are
-   * filled up to 1,000,000 bytes, and a larger batch is sent alone.
+   * filled up to 8 MiB (1,000,000 bytes for brokers with old API versions, such as Event Hubs), and a larger batch is sent alone.
    */
   readonly maxRequestBytes?: number
   /** `send` waits while this many bytes are buffered. Each record counts with 128 additional bytes. Default 32 MiB. */
