@@ -1,5 +1,4 @@
 import type { World } from '@millrace/base'
-import type { FollowedImage } from '@millrace/metadata'
 import { brokerConfigValue, parseWhole, type Properties } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -189,7 +188,7 @@ export class Backups {
     this.failureStreak = 0
     return (this.taker = new PointTaker(this.world, {
       owner: { counter: owner.counter, token: owner.token },
-      image: membership.image as FollowedImage,
+      image: membership.image,
       clock,
       bucket: this.bucket,
       call: this.call,

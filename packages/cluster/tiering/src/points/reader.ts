@@ -158,7 +158,7 @@ function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, reado
   }
   for (const log of logs) reach(log, 0)
   while (waiting.size > 0) {
-    const pack = ready.shift() ?? (waiting.keys().next().value as string)
+    const pack = ready.shift() ?? waiting.keys().next().value ?? ''
     const cursors = waiting.get(pack) ?? []
     waiting.delete(pack)
     yield [pack, cursors]
