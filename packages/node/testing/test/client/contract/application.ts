@@ -111,7 +111,9 @@ export class Application {
       until: 'end',
       value: json<number>(),
     })
-    return Array.fromAsync(consumer, ({ value }) => value)
+    const values = []
+    for await (const { value } of consumer) values.push(value)
+    return values
   }
 
   private get topics(): readonly string[] {
