@@ -67,7 +67,9 @@ describe('after a restore', { timeout: 180_000 }, () => {
       numbers.available = id
       await until(() => worker.offsets.get('source', {})?.['id'] === id && stored.at(-1) === String(id))
       const last = (await cluster.records('numbers')).at(-1)?.offset ?? 0
-      await until(async () => (await cluster.client.admin.groups.offsets('connect-sink')).some(({ offset }) => offset > last))
+      await until(async () =>
+        (await cluster.client.admin.groups.offsets('connect-sink')).some(({ offset }) => offset > last),
+      )
     }
     await create(worker, 'source', { 'connector.class': 'numbers' })
     await create(worker, 'sink', { 'connector.class': 'collector', topics: 'numbers' })
