@@ -50,11 +50,16 @@ const SECURED_FILES = TEST_FILES.filter(
   return /^packages\/(cli|sdk|connect|services)\//.test(folders) ? [{ path, part: partOf(path) }] : []
 })
 
+/** The round trips of connectors span packages, and are also a part of their own. */
+function randomParts(path: string): readonly string[] {
+  return /connect.*round-trips/.test(path) ? [partOf(path), 'round-trips'] : [partOf(path)]
+}
+
 /** Returns the searches of one round for these parts, or for all if there is none. */
 export function searchesFor(parts: readonly string[], seed: number): readonly Search[] {
   const isChosen = (...names: readonly string[]): boolean =>
     parts.length === 0 || names.some((name) => parts.includes(name))
-  const random = RANDOM_FILES.filter((path) => isChosen(partOf(path)))
+  const random = RANDOM_FILES.filter((path) => isChosen(...randomParts(path)))
   const planted = PLANTED_FILES.filter((path) => isChosen(partOf(path), 'planted'))
   const secured = SECURED_FILES.filter(({ part }) => isChosen(part, 'secured'))
   // In another order each time, so that short hunts do not all run the same files.
@@ -67,7 +72,7 @@ export function searchesFor(parts: readonly string[], seed: number): readonly Se
   }
   const tests: Search = {
     name: `random tests with MILLRACE_DEPTH=${DEPTH} MILLRACE_SEED=${seed}`,
-    parts: random.map(partOf),
+    parts: random.flatMap(randomParts),
     args: () => [...shuffled, ...random],
     env: { MILLRACE_DEPTH: DEPTH, MILLRACE_SEED: String(seed) },
   }

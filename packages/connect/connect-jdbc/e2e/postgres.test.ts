@@ -9,6 +9,24 @@ import { useServer } from './servers.ts'
 describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   const place = useServer('postgres', 'CREATE EXTENSION citext')
 
+  it('fails at a row that it cannot convert, or skips only that row', async () => {
+    await place.ask('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
+    await place.ask(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)
+    const settings = {
+      'connection.url': place.url,
+      'table.whitelist': 'unconvertible',
+      mode: 'incrementing',
+      'incrementing.column.name': 'id',
+      'numeric.mapping': 'best_fit',
+      'topic.prefix': 'db-',
+    }
+    const strict = await runSource(jdbcSource, settings)
+    await expect(strict.take(1)).rejects.toThrow('unconvertible cannot be converted')
+    await using tolerant = await runSource(jdbcSource, { ...settings, 'errors.tolerance': 'all' })
+    expect((await tolerant.take(2)).map(({ value }) => value.value)).toMatchObject([{ id: 1 }, { id: 3 }])
+    expect(tolerant.rejected).toHaveLength(1)
+  })
+
   it('stores and reads its own types exactly', async () => {
     await place.ask(`CREATE TYPE mood AS ENUM ('good', 'bad')`)
     await place.ask(`CREATE TABLE types (id INTEGER PRIMARY KEY, data BYTEA, doc JSONB, key UUID, list INTEGER[], words TEXT[], mood mood,

@@ -1,6 +1,14 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
-import { type Column, type Database, fromSql, isTable, type ReadValue, type Selection } from '../database/database.ts'
+import type { SourceContext, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
+import {
+  type Column,
+  type Database,
+  fromSql,
+  isTable,
+  type ReadValue,
+  RefusedError,
+  type Selection,
+} from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Moment, parseDateTime } from '../times.ts'
 import { digestOf, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
@@ -34,7 +42,7 @@ const CLOCK_DIFFERENCE_MS = 10 * 60_000
 export class TableReader {
   readonly selection: Selection
   private readonly config: SourceConfig
-  private readonly log: Logger
+  private readonly context: SourceContext<SourceConfig>
   private position: Position
   private landmarks!: Landmarks
   /** The landmarks as offsets have them, which many records share. */
@@ -45,14 +53,10 @@ export class TableReader {
   private hintDueMs = 0
   private lastHint: string | null = null
 
-  constructor(
-    selection: Selection,
-    { config, log }: { config: SourceConfig; log: Logger },
-    { position, landmarks }: Start,
-  ) {
+  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks }: Start) {
     this.selection = selection
-    this.config = config
-    this.log = log
+    this.config = context.config
+    this.context = context
     this.position = position
     this.mark(landmarks)
   }
@@ -148,7 +152,7 @@ export class TableReader {
     if (goOn === 'beginning') {
       const ms = readsTimes(this.config) ? (this.config['timestamp.initial'] ?? -1) : -1
       this.position = ms === -1 ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
-      this.log.warn({ table: this.name }, 'table was replaced or emptied, and is read from its beginning')
+      this.context.log.warn({ table: this.name }, 'table was replaced or emptied, and is read from its beginning')
     }
   }
 
@@ -219,7 +223,7 @@ export class TableReader {
     let held: Row | null = null
     /** The row at the position. */
     let passed: Row | null = null
-    const released = (next: Row | null, at = 0): readonly SourceRecord[] => {
+    const released = (next: Row | null, at = 0): readonly (SourceRecord | SourcePosition)[] => {
       const row = held
       held = next
       if (row === null) return []
@@ -234,18 +238,34 @@ export class TableReader {
       return [this.record(dataOf, row)]
     }
     for await (const page of pages)
-      yield page.flatMap((values, at) => released(rowOf(values, columns.length, markers), at))
+      yield this.atomically(() => page.flatMap((values, at) => released(rowOf(values, columns.length, markers), at)))
     const isMovedBack = held !== null && (await this.recheck(database, { columns, markers }, checked))
-    yield isMovedBack ? [this.start] : released(null)
+    yield isMovedBack ? [this.start] : this.atomically(() => released(null))
   }
 
-  private record(dataOf: RowSchema, { values }: Row): SourceRecord {
+  /** The position moves only past rows that are returned. An error of the conversion is not one of the connection. */
+  private atomically<T>(convert: () => T): T {
+    const { position, landmarks } = this
+    try {
+      return convert()
+    } catch (error) {
+      this.position = position
+      this.mark(landmarks)
+      throw new RefusedError(`A row of ${this.name} cannot be converted: ${(error as Error).message}`, { cause: error })
+    }
+  }
+
+  /** Only the position, if the row is skipped. */
+  private record(dataOf: RowSchema, { values }: Row): SourceRecord | SourcePosition {
     const { mode, 'topic.prefix': prefix } = this.config
-    return {
-      topic: isTable(this.selection) ? prefix + this.selection.name : prefix,
-      value: dataOf(values),
-      sourcePartition: partitionOf(this.selection, mode === 'bulk'),
-      sourceOffset: mode === 'bulk' ? {} : this.offset,
+    const topic = isTable(this.selection) ? prefix + this.selection.name : prefix
+    const sourcePartition = partitionOf(this.selection, mode === 'bulk')
+    const sourceOffset = mode === 'bulk' ? {} : this.offset
+    try {
+      return { topic, value: dataOf(values), sourcePartition, sourceOffset }
+    } catch (error) {
+      this.context.reject({ sourcePartition, sourceOffset }, error)
+      return { sourcePartition, sourceOffset }
     }
   }
 

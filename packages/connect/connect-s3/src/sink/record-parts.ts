@@ -1,5 +1,6 @@
-import { type Data, headerText, type Schema, type SinkRecord, STRING } from '@millrace/connect'
+import type { Data, Schema, SinkRecord } from '@millrace/connect'
 import type { Format } from '../formats/format.ts'
+import { STORED_HEADERS, storeHeader } from '../stored-headers.ts'
 import { formatNamed, type SinkConfig } from './sink-config.ts'
 
 /** What of a record is stored in a file of its own: its value, key or headers. */
@@ -13,17 +14,6 @@ export interface RecordPart {
 export interface PartBeside extends RecordPart {
   /** Throws if the record lacks this part and the format cannot represent that. */
   dataOf(record: SinkRecord): Data
-}
-
-const HEADERS: Schema = {
-  type: 'array',
-  values: {
-    type: 'struct',
-    fields: [
-      { name: 'key', schema: STRING },
-      { name: 'value', schema: { type: 'string', optional: true } },
-    ],
-  },
 }
 
 /** The parts that `store.kafka.keys` and `store.kafka.headers` ask for. Throws `SettingError` if there is no such format. */
@@ -53,7 +43,7 @@ function headersPart(format: Format): PartBeside {
     suffix: '.headers',
     format,
     dataOf: ({ headers }) =>
-      within({ schema: HEADERS, value: headers.map((header) => ({ key: header.key, value: headerText(header) })) }),
+      within({ schema: format.hasSchema ? STORED_HEADERS : null, value: headers.map(storeHeader) }),
   }
 }
 

@@ -12,7 +12,9 @@ export class KnownSchemas {
   find(schema: Schema): Schema {
     const found = this.same.get(schema)
     if (found !== undefined) return found
-    const text = JSON.stringify(schema, (_, value: unknown) => (typeof value === 'bigint' ? `${value}n` : value))
+    const text = JSON.stringify(schema, (_, value: unknown) =>
+      typeof value === 'bigint' ? `${value}n` : value instanceof Map ? [...value] : value,
+    )
     const first = this.byText.get(text) ?? schema
     this.byText.set(text, first)
     this.same.set(schema, first)

@@ -1,5 +1,5 @@
 import { inflateRawSync, zstdDecompressSync } from 'node:zlib'
-import { type AvroSchema, fromAvro, type Schema, schemaOfAvro } from '@millrace/connect'
+import { type AvroSchema, fromAvro, parseExactly, type Schema, schemaOfAvro } from '@millrace/connect'
 import { avroTypes } from '@millrace/registry'
 import avsc, { type Type } from 'avsc'
 import { snappyUncompress } from 'hyparquet'
@@ -40,8 +40,11 @@ export const readAvro: Reader = async function* (file) {
   const codec = header.get('avro.codec')?.toString() ?? 'null'
   const decompressed = CODECS[codec]
   if (decompressed === undefined) throw new Error(`its compression, ${codec}, is not supported`)
-  const avro = JSON.parse(header.get('avro.schema')?.toString() ?? '') as AvroSchema
-  const [schema, type] = [schemaOfAvro(avro), types.parse(avro, types.newRegistry())]
+  const avro = header.get('avro.schema')?.toString() ?? ''
+  const [schema, type] = [
+    schemaOfAvro(parseExactly(avro) as AvroSchema),
+    types.parse(JSON.parse(avro), types.newRegistry()),
+  ]
   while (await bytes.hasMore()) {
     const count = await bytes.long()
     const block = unpacked(await bytes.take(await bytes.long()), decompressed, file.limits)

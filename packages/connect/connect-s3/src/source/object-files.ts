@@ -5,8 +5,8 @@ import { OFFSETS, placeOf, TOPIC_ID } from '../object-names.ts'
 import { readerOf, separatorOf, type SourceConfig } from './source-config.ts'
 import { type FoundObject, listBeside, type ListedObject } from './object-list.ts'
 import { type ObjectOffset, OpenObject, type ObjectMetadata } from './open-object.ts'
-import type { ObjectFile, TextSettings } from './reader.ts'
-import { readRecords } from './record-reader.ts'
+import { endingOf, type ObjectFile, type TextSettings } from './reader.ts'
+import { readRecords, unwrapAll } from './record-reader.ts'
 
 /** Opens the objects of a bucket. */
 export class ObjectFiles {
@@ -30,7 +30,9 @@ export class ObjectFiles {
     const read = (one: ListedObject, format: string | null, own = { ...metadata }) =>
       readerOf(format, one.key)(this.fileOf(one, { isOfSink, metadata: own }))
     const values = read(object, this.config['format.class'], metadata)
-    const records = readRecords(values, { keys: keys && read(keys, null), headers: headers && read(headers, null) })
+    const beside = (one: ListedObject) =>
+      endingOf(one.key) === 'parquet' ? unwrapAll(read(one, null)) : read(one, null)
+    const records = readRecords(values, { keys: keys && beside(keys), headers: headers && beside(headers) })
     const { 's3.bucket.name': bucket, 'directory.delim': slash } = this.config
     const place = placeOf(bucket, object.key.slice(0, object.key.lastIndexOf(slash) + slash.length))
     return new OpenObject(object, before, { place, records, metadata })

@@ -3,6 +3,7 @@ import {
   DATE,
   DECIMAL,
   decimalText,
+  parseExactly,
   type Schema,
   schemaOfAvro,
   type SchemaType,
@@ -25,12 +26,16 @@ import { CheckedGroup } from './parquet-pages.ts'
 import type { ObjectFile, Reader } from './reader.ts'
 import { ThriftReader } from './thrift.ts'
 
+const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
+
 /** Values as the file has them, so that no digit is lost. */
 const PARSERS = {
   timestampFromMilliseconds: exact,
   timestampFromMicroseconds: exact,
   timestampFromNanoseconds: exact,
   dateFromDays: (days: number) => days,
+  // The library would remove U+FEFF at the start of each string.
+  stringFromBytes: (bytes: Uint8Array) => bytes && UTF8.decode(bytes),
 }
 
 /** Parquet files, one row group at a time. */
@@ -112,7 +117,8 @@ function withUsualForms(metadata: FileMetaData): FileMetaData {
     // The library would leave enums as bytes, and parse JSON.
     if (OTHER_TEXTS.includes(element.converted_type ?? element.logical_type?.type ?? ''))
       return { ...plain, converted_type: 'UTF8' }
-    if (isMap(element)) return { ...rest, converted_type: 'MAP' }
+    // The library would turn the keys of a map into strings.
+    if (isMap(element)) return { ...rest, logical_type: { type: 'MAP' } }
     if (!isList(element)) return element
     const item = metadata.schema[at + 1]
     return item !== undefined && isItem(item, element.name)
@@ -152,7 +158,7 @@ function scaleOf({ converted_type, logical_type, scale = 0 }: SchemaElement): nu
 /** The schema of the records: the Avro schema, if the writer stored one in the file, or else one derived from the Parquet schema. */
 function schemaOfFile(metadata: FileMetaData): Schema {
   const avro = metadata.key_value_metadata?.find(({ key }) => key === 'parquet.avro.schema')?.value
-  return avro === undefined ? schemaOf(parquetSchema(metadata)) : schemaOfAvro(JSON.parse(avro) as AvroSchema)
+  return avro === undefined ? schemaOf(parquetSchema(metadata)) : schemaOfAvro(parseExactly(avro) as AvroSchema)
 }
 
 const LEAVES: Readonly<Record<string, SchemaType>> = {
@@ -180,7 +186,6 @@ function schemaOfOne({ element, children }: SchemaTree): Schema {
     return { type: 'array', values: item, ...optional }
   }
   const [keys, values] = inner?.children ?? []
-  // The library needs these names.
   if (isMap(element) && keys?.element.name === 'key' && values?.element.name === 'value')
     return { type: 'map', keys: schemaOf(keys), values: schemaOf(values), ...optional }
   if (children.length > 0)
@@ -227,7 +232,8 @@ function fromParquet(schema: Schema, value: unknown): unknown {
       return itemsOf(value as readonly unknown[] | object).map((one) => fromParquet(schema.values as Schema, one))
     case 'map': {
       const [keys, values] = [schema.keys as Schema, schema.values as Schema]
-      return new Map(Object.entries(value).map(([key, one]) => [keyOf(keys, key), fromParquet(values, one)]))
+      const entries = itemsOf(value) as readonly { readonly key: unknown; readonly value: unknown }[]
+      return new Map(entries.map((one) => [fromParquet(keys, one.key), fromParquet(values, one.value)]))
     }
     case 'int64':
       return exact(value as bigint)
@@ -239,18 +245,11 @@ function fromParquet(schema: Schema, value: unknown): unknown {
   }
 }
 
-/** A list of an old writer is a group with one field, which has the items. */
+/** A map, or a list of an old writer, is a group with one field, which has the items. */
 function itemsOf(value: readonly unknown[] | object): readonly unknown[] {
   return Array.isArray(value) ? value : ((Object.values(value)[0] ?? []) as readonly unknown[])
 }
 
 function decimalOf(scale: number, value: unknown): string {
   return value instanceof Uint8Array ? decimalText(value, scale) : unscaledText(BigInt(value as number), scale)
-}
-
-/** The library converts all map keys to strings. */
-function keyOf({ type }: Schema, key: string): unknown {
-  if (type === 'string') return key
-  if (type === 'boolean') return key === 'true'
-  return type === 'int64' ? exact(BigInt(key)) : Number(key)
 }

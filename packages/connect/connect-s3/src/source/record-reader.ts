@@ -1,4 +1,5 @@
-import { type Data, type Header, NOTHING, OPTIONAL_STRING, type SourceRecord } from '@millrace/connect'
+import { type Data, NOTHING, type SourceRecord } from '@millrace/connect'
+import { restoreHeader, type StoredHeader } from '../stored-headers.ts'
 
 /** What the files have of a record. */
 export type StoredRecord = Pick<SourceRecord, 'value' | 'key' | 'headers'>
@@ -28,8 +29,8 @@ export async function* readRecords(
         if (data === null) return null
         return {
           value: data,
-          ...(key !== null && { key: unwrapped(key()) }),
-          ...(header !== null && { headers: headersOf(unwrapped(header())) }),
+          ...(key !== null && { key: key() ?? NOTHING }),
+          ...(header !== null && { headers: ((header()?.value ?? []) as readonly StoredHeader[]).map(restoreHeader) }),
         }
       }
     }
@@ -47,15 +48,14 @@ async function nextOf(parts: AsyncIterator<Part> | undefined, what: string): Pro
   return value
 }
 
-/** Parquet files have structs with a single field. */
+/** The keys or headers of a Parquet file, which has each in a struct with a single field. */
+export async function* unwrapAll(values: Values): Values {
+  for await (const value of values) yield () => unwrapped(value())
+}
+
 function unwrapped(data: Data | null): Data {
   const { schema, value } = data ?? NOTHING
   const [field] = schema?.fields ?? []
   if (field === undefined || !/^Record(Key|Headers)$/.test(schema?.name ?? '')) return { schema, value }
   return { schema: field.schema, value: (value as Readonly<Record<string, unknown>>)[field.name] }
-}
-
-function headersOf({ value }: Data): readonly Header[] {
-  const headers = value as readonly { readonly key: string; readonly value: string | null }[]
-  return headers.map((header) => ({ key: header.key, schema: OPTIONAL_STRING, value: header.value }))
 }

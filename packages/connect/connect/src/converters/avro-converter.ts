@@ -4,9 +4,10 @@ import { type Data, isNull, NOTHING } from '../record.ts'
 import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
 import { type AvroSchema, avroSchemaOf, schemaOfAvro } from './avro-schema.ts'
-import { isUnionSchema, memberOf } from './avro-unions.ts'
+import { isUnionSchema, memberOf, RECURSIVE } from './avro-unions.ts'
 import type { Converter } from './converter.ts'
 import { parseExactly } from './json-text.ts'
+import { anyJson } from './json-values.ts'
 import { checkFields } from './missing-fields.ts'
 import { Prepared } from './prepared.ts'
 import {
@@ -44,7 +45,7 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
   }
   return {
     async encode(topic, data) {
-      if (isNull(data)) return null
+      if (data.schema === null && isNull(data)) return null
       const { schema, value } = data
       const known = schema ?? inferredSchema(value) ?? JSON_TEXT
       const format = formats.get(known, topic) ?? (await formats.load(known, topic, () => newFormat(known, topic)))
@@ -83,9 +84,10 @@ async function schemaWithId(registry: SchemaRegistry, id: SchemaKey): Promise<Sc
 const JSON_TEXT: Schema = Object.freeze({ type: 'string', name: 'io.confluent.connect.avro.Json' })
 
 /** The value for avsc of a connector's value. Avro's values are those of connectors, except maps. */
-export function toAvro(schema: Schema, value: unknown, rule: NullRule): unknown {
-  if (value === null || value === undefined) return orDefault(schema, value, rule)
-  if (schema === JSON_TEXT) return JSON.stringify(value)
+export function toAvro(schema: Schema, given: unknown, rule: NullRule): unknown {
+  const value = orDefault(schema, given, rule)
+  if (value === null) return null
+  if (schema === JSON_TEXT) return anyJson(value)
   if (schema.type === 'array') return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, rule))
   if (schema.type === 'struct') {
     const { fields = [] } = schema
@@ -114,8 +116,11 @@ export function fromAvro(schema: Schema, value: unknown): unknown {
     const entries = Array.isArray(value)
       ? (value as { key: unknown; value: unknown }[]).map((one) => [one.key, one.value] as const)
       : Object.entries(value)
-    return new Map(entries.map(([key, one]) => [key, fromAvro(schema.values as Schema, one)]))
+    return new Map(
+      entries.map(([key, one]) => [fromAvro(schema.keys as Schema, key), fromAvro(schema.values as Schema, one)]),
+    )
   }
+  if (schema.name === RECURSIVE.name && typeof value === 'object') return anyJson(value)
   if (schema.type !== 'struct') return value
   if (isUnionSchema(schema)) {
     const member = memberOf(schema, value)

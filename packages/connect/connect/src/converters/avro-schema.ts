@@ -1,6 +1,7 @@
-import { DATE, DECIMAL, type Field, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { DATE, DECIMAL, type Field, OPTIONAL_STRING, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
-import { isUnionSchema, unionSchema } from './avro-unions.ts'
+import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
 import { parseToWrite } from './json-text.ts'
 import { decodeValue, encodeValue } from './json-values.ts'
@@ -66,10 +67,12 @@ const MAP_ENTRY = 'io.confluent.connect.avro.MapEntry'
 interface Names {
   readonly fields: (fields: readonly Field[]) => readonly string[]
   readonly type: (name: string) => string
-  /** The types that the schema has already. */
-  readonly used: Set<string>
+  /** The records that the schema has already, by their full names. */
+  readonly used: Map<string, Schema>
   /** How many anonymous types the schema has. */
   readonly nameless: Map<string, number>
+  /** The namespace around the current type. */
+  readonly space: string
 }
 
 const VALID = { fields: avroFieldNames, type: avroTypeName }
@@ -77,7 +80,7 @@ const OWN: typeof VALID = { fields: (fields) => fields.map(({ name }) => name), 
 
 /** Avro's schema for a schema of a connector. `keepsNames` leaves names as they are that Avro does not allow: for a description that only has Avro's form. */
 export function avroSchemaOf(schema: Schema, { keepsNames = false } = {}): AvroSchema {
-  return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Set(), nameless: new Map() })
+  return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Map(), nameless: new Map(), space: '' })
 }
 
 function optionalAvro(schema: Schema, names: Names): AvroSchema {
@@ -117,23 +120,56 @@ function withAvroScale(schema: Schema): Schema {
 }
 
 function recordOf(schema: Schema, more: object, names: Names): AvroSchema {
-  const given = schema.name ?? NAMELESS
-  const name = given === NAMELESS || given === MAP_ENTRY ? freeName(given, names) : names.type(given)
+  const name = recordName(schema, names)
+  const full = fullName(name, names.space)
   // The second use of a type is its name.
-  if (names.used.has(name)) return name
-  names.used.add(name)
+  if (names.used.has(full)) return name
+  names.used.set(full, schema)
+  const inner = { ...names, space: namespace(full) }
   const { fields = [] } = schema
   const own = names.fields(fields)
-  const avro = fields.map((field, at) => ({ name: own[at] as string, ...fieldType(field.schema, names) }))
+  const avro = fields.map((field, at) => ({ name: own[at] as string, ...fieldType(field.schema, inner) }))
   return { type: 'record', name, fields: avro, ...more }
 }
 
-/** Anonymous types may differ. As in Confluent's converter, the name of the second one ends with 2. */
+/** Structs share a record only if they have the same name and fields. As for anonymous types in Confluent's converter, the name of a second one ends with 2. */
+function recordName(schema: Schema, names: Names): string {
+  const given = names.type(schema.name ?? NAMELESS)
+  if (given === NAMELESS || given === MAP_ENTRY) return freeName(given, names)
+  for (let count = PRIMITIVE_NAME.test(given) ? 2 : 1; ; count++) {
+    const name = count === 1 ? given : `${given}${count}`
+    const other = names.used.get(fullName(name, names.space))
+    if (other === undefined || other.fields === schema.fields || isDeepStrictEqual(layout(other), layout(schema)))
+      return name
+  }
+}
+
+/** Anonymous types never share a record. */
 function freeName(name: string, { used, nameless }: Names): string {
   let count = (nameless.get(name) ?? 0) + 1
   while (used.has(count === 1 ? name : `${name}${count}`)) count++
   nameless.set(name, count)
   return count === 1 ? name : `${name}${count}`
+}
+
+const PRIMITIVE_NAME = /^(?:null|boolean|int|long|float|double|bytes|string)$/
+
+/** What determines how the values of a type are written and read. */
+function layout({ type, name, parameters, fields, keys, values }: Schema): unknown {
+  const part = (schema?: Schema): unknown =>
+    schema && [layout(schema), schema.optional === true, schema.default ?? null]
+  return [
+    type,
+    name,
+    parameters?.['scale'],
+    fields?.map((one) => [one.name, part(one.schema)]),
+    part(keys),
+    part(values),
+  ]
+}
+
+function namespace(full: string): string {
+  return full.replace(/\.?[^.]*$/, '')
 }
 
 function isFreeName(name: string | undefined, of: string): boolean {
@@ -152,6 +188,8 @@ function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; r
 
 /** Avro writes a bytes default as a string with one character per byte. */
 function defaultJson(schema: Schema, value: unknown): unknown {
+  if (value === null) return null
+  if (Array.isArray(value)) return value.map((one) => defaultJson(schema.values as Schema, one))
   const json = parseToWrite(encodeValue(withAvroScale(schema), value))
   return schema.type === 'bytes' ? Buffer.from(json as string, 'base64').toString('latin1') : json
 }
@@ -179,16 +217,17 @@ export function schemaOfAvro(avro: AvroSchema, known = new Map<string, Schema>()
   const [only] = branches
   if (branches.length === 1 && only !== undefined)
     return Object.freeze({ ...schemaOfAvro(only, known, space), optional: true })
-  const names = branches.map(typeNameOf)
+  const names = branches.map((one) => typeNameOf(one, space))
   const types = branches.map((one) => schemaOfAvro(one, known, space))
   return unionSchema(types, names, branches.length < avro.length)
 }
 
-/** `long`, `array`, or the name of a record, an enum or a fixed type. */
-function typeNameOf(avro: AvroSchema): string {
-  if (typeof avro === 'string') return avro
-  const { name, type } = avro as AvroType
-  return name ?? typeNameOf(type)
+/** `long`, `array`, or the full name of a record, an enum or a fixed type. */
+function typeNameOf(avro: AvroSchema, space: string): string {
+  if (typeof avro === 'string')
+    return PRIMITIVE_NAME.test(avro) || avro === 'array' || avro === 'map' ? avro : fullName(avro, space)
+  const { name, type, namespace: own = space } = avro as AvroType
+  return name === undefined ? typeNameOf(type, space) : fullName(name, own)
 }
 
 export function isUnion(avro: AvroSchema): avro is readonly AvroSchema[] {
@@ -196,7 +235,8 @@ export function isUnion(avro: AvroSchema): avro is readonly AvroSchema[] {
 }
 
 function namedSchema(name: string, known: ReadonlyMap<string, Schema>, space: string): Schema {
-  const type = FROM_AVRO[name]
+  if (name === 'null') return OPTIONAL_STRING
+  const type = Object.hasOwn(FROM_AVRO, name) ? FROM_AVRO[name] : undefined
   const schema = type === undefined ? (known.get(fullName(name, space)) ?? known.get(name)) : Object.freeze({ type })
   if (schema === undefined) throw new DataError(`Avro's type "${name}" is unknown`)
   return schema
@@ -213,7 +253,7 @@ function ownName({ name, namespace = '' }: AvroType): string | undefined {
 }
 
 function schemaOfType(avro: AvroType, known: Map<string, Schema>, space: string): Schema {
-  const { type, logicalType, items, values, scale = 0 } = avro
+  const { type, logicalType, items, values } = avro
   if (typeof type !== 'string') return schemaOfAvro(type, known, space)
   const name = ownName(avro)
   const full = fullName(name ?? NAMELESS, avro.namespace ?? space)
@@ -225,15 +265,21 @@ function schemaOfType(avro: AvroType, known: Map<string, Schema>, space: string)
     const schema: Schema =
       type === 'enum'
         ? { type: 'string', parameters: { 'io.confluent.connect.avro.Enum': name ?? '' } }
-        : { type: 'bytes' }
+        : bytesSchema(avro)
     known.set(full, schema)
     return schema
   }
+  if (type === 'bytes') return bytesSchema(avro)
   // A logical type that does not fit its type is ignored.
-  if (logicalType === 'decimal' && type === 'bytes')
-    return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
-  const logical = Object.keys(LOGICAL).find((one) => LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type))
+  const logical = Object.keys(LOGICAL).find(
+    (one) => one !== DECIMAL && LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type),
+  )
   return { ...namedSchema(type, known, space), ...(logical !== undefined && { name: logical, version: 1 }) }
+}
+
+function bytesSchema({ logicalType, scale = 0 }: AvroType): Schema {
+  if (logicalType !== 'decimal') return { type: 'bytes' }
+  return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
 }
 
 /** A list of keys with their values is a map. */
@@ -246,8 +292,10 @@ function listSchema(item: Schema): Schema {
 
 function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>): Schema {
   const { fields = [] } = avro
-  const name = ownName(avro) ?? NAMELESS
-  const space = full.replace(/\.?[^.]*$/, '')
+  // A registry omits the namespace of a type inside another of that namespace.
+  const name = isFreeName(full, NAMELESS) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? NAMELESS)
+  const space = namespace(full)
+  known.set(full, RECURSIVE)
   const schema: Schema = {
     type: 'struct',
     ...(!isFreeName(name, NAMELESS) && { name }),
@@ -255,6 +303,7 @@ function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>):
       const own = schemaOfAvro(type, known, space)
       return { name: field, schema: withDefault(own, given) }
     }),
+    ...metadataOf(avro),
   }
   known.set(full, schema)
   return schema
@@ -275,6 +324,8 @@ function defaultValue(schema: Schema, json: unknown): unknown {
   const [first] = schema.fields ?? []
   // The default of a union is one of its first type.
   if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
+  if (schema.type === 'array' && Array.isArray(json))
+    return json.map((one) => (one === null ? null : defaultValue(schema.values as Schema, one)))
   return decodeValue(schema, schema.type === 'bytes' ? Buffer.from(String(json), 'latin1').toString('base64') : json)
 }
 

@@ -3,10 +3,14 @@ import { DECIMAL, type Schema } from '../schema.ts'
 /** The name that Confluent's converter gives to a union of several types: a struct with a field for each, of which one has the value. */
 const UNION = 'io.confluent.connect.avro.Union'
 
-/** `names` are those of Avro for the types. */
+/** A record inside of itself becomes a string of JSON, because the schemas of connectors cannot be recursive. */
+export const RECURSIVE: Schema = Object.freeze({ type: 'string', name: 'millrace.avro.Recursive' })
+
+/** `names` are the full names of the types in Avro. A field has the simple name, unless another type has that, too. */
 export function unionSchema(types: readonly Schema[], names: readonly string[], optional: boolean): Schema {
+  const simple = names.map(simpleName)
   const fields = types.map((type, at) => ({
-    name: simpleName(names[at] ?? ''),
+    name: (simple.filter((one) => one === simple[at]).length > 1 ? names : simple)[at] as string,
     schema: Object.freeze({ ...type, optional: true }),
   }))
   return Object.freeze({ type: 'struct', name: UNION, fields, ...(optional && { optional: true }) })
@@ -21,7 +25,8 @@ export function memberOf({ fields = [] }: Schema, value: unknown): { readonly na
   const kinds = fields.map(({ schema }) => (schema.name === DECIMAL ? null : kindOf(schema)))
   const isNamed = kinds.some((kind, at) => kind !== null && kinds.indexOf(kind) !== at)
   const [named] = isNamed ? Object.entries(value as object) : []
-  if (named !== undefined) return { name: simpleName(named[0]), value: named[1] }
+  if (named !== undefined)
+    return { name: fields.some(({ name }) => name === named[0]) ? named[0] : simpleName(named[0]), value: named[1] }
   const kind = kindOfValue(value)
   const found = fields[kinds.indexOf(kind)] ?? fields.find(({ schema }) => schema.name === DECIMAL)
   return { name: found?.name ?? '', value }
@@ -33,7 +38,8 @@ function simpleName(name: string): string {
 
 type Kind = 'number' | 'string' | 'boolean' | 'bytes' | 'array' | 'object'
 
-function kindOf({ type, keys }: Schema): Kind {
+function kindOf({ type, name, keys }: Schema): Kind {
+  if (name === RECURSIVE.name) return 'object'
   if (type === 'string' || type === 'boolean' || type === 'bytes' || type === 'array') return type
   if (type === 'struct') return 'object'
   // Maps whose keys are not strings are lists of entries.

@@ -47,7 +47,10 @@ export function decimalBytes(text: string, scale: number): Uint8Array {
   if (whole + fraction === '') throw new DataError(`"${text}" is not a decimal number`)
   if (kept.length > Math.max(scale, 0))
     throw new DataError(`${text} has more than ${scale} digits after the point, which is the scale of its schema`)
-  const unscaled = BigInt(digits) / (scale < 0 ? 10n ** BigInt(-scale) : 1n)
+  const [number, unit] = [BigInt(digits), scale < 0 ? 10n ** BigInt(-scale) : 1n]
+  if (number % unit !== 0n)
+    throw new DataError(`${text} does not end with ${-scale} zeros, as the scale of its schema requires`)
+  const unscaled = number / unit
   return bytesOfInteger(sign === '-' ? -unscaled : unscaled)
 }
 

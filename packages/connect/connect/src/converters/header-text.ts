@@ -26,8 +26,12 @@ export function headerOfText(text: string): Data {
   if (text === 'null') return NOTHING
   if (text === 'true' || text === 'false') return { schema: { type: 'boolean' }, value: text === 'true' }
   if (text.length <= MAX_DIGITS && NUMBER.test(text)) return numberOfText(text)
-  for (const [pattern, schema, read] of TIMES) if (pattern.test(text)) return { schema, value: read(text) }
-  if (!/^[[{]/.test(text)) return { schema: STRING, value: text }
+  for (const [pattern, schema, read] of TIMES) {
+    const value = pattern.test(text) ? read(text) : Number.NaN
+    // JavaScript reads February 30 as a day of March.
+    if (!Number.isNaN(value) && textOf(value, schema) === text) return { schema, value }
+  }
+  if (!/^[[{]/.test(text) || hasRoundedNumber(text)) return { schema: STRING, value: text }
   try {
     return dataOfJson(JSON.parse(text))
   } catch {
@@ -42,11 +46,25 @@ const INTEGERS: readonly (readonly [SchemaType, number])[] = [
   ['int64', 64],
 ]
 
+/** Whether the nearest floating-point number has other digits, as for 1e400 and 0.12345678901234567890. */
+function isRounded(text: string): boolean {
+  const number = Number(text)
+  return significantDigits(text) !== significantDigits(String(Number.isInteger(number) ? BigInt(number) : number))
+}
+
+function significantDigits(number: string): string {
+  const [mantissa = ''] = number.split(/e/i)
+  return /[1-9](?:\d*[1-9])?/.exec(mantissa.replace('.', ''))?.[0] ?? ''
+}
+
+function hasRoundedNumber(json: string): boolean {
+  return (json.match(/(?<=[[:,\s])-?\d[\d.eE+-]*/g) ?? []).some((text) => NUMBER.test(text) && isRounded(text))
+}
+
 function numberOfText(text: string): Data {
   const number = Number(text)
   const isWhole = /^[+-]?\d+$/.test(text)
-  // Beyond the range of floating-point numbers, such as 1e400.
-  if (!isWhole && !Number.isFinite(number)) return { schema: STRING, value: text }
+  if (!isWhole && isRounded(text)) return { schema: STRING, value: text }
   if (!isWhole && !Number.isInteger(number)) {
     const isShort = Number(floatJson(number).replaceAll('"', '')) === number
     return { schema: { type: isShort ? 'float32' : 'float64' }, value: number }

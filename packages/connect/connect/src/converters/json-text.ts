@@ -8,7 +8,7 @@ export function textJson(text: string): string {
   const json = JSON.stringify(text)
   if (!ESCAPED.test(text)) return json
   return json
-    .replaceAll(/\\u00[01][0-9a-f]/g, (escape) => `\\u${escape.slice(2).toUpperCase()}`)
+    .replaceAll(/\\\\|\\u00[01][0-9a-f]/g, (escape) => escape.slice(0, 2) + escape.slice(2).toUpperCase())
     .replaceAll(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16).toUpperCase()}`)
 }
 

@@ -145,6 +145,8 @@ function mapEncoder({ keys, values }: Schema, rules: ValueRules): Encoder {
   return (value) => {
     const entries = value instanceof Map ? [...value] : isObject && isObjectOf(value) ? Object.entries(value) : null
     if (entries === null) throw misfit(value, 'map')
+    if (isObject && value instanceof Map && value.has(null))
+      throw new DataError('JSON cannot hold a map with the key null')
     if (isObject) return `{${entries.map(([name, one]) => `${key(name)}:${item(one)}`).join()}}`
     return `[${entries.map(([name, one]) => `[${key(name)},${item(one)}]`).join()}]`
   }
@@ -222,7 +224,8 @@ function decoderWithoutNull(schema: Schema, rules: ValueRules): Decoder {
 
 function numberOf(json: unknown, type: string): number | bigint {
   if (typeof json === 'number') return type === 'float32' ? Math.fround(json) : json
-  if (json instanceof LongNumber) return type === 'int64' && json.isWhole ? parseInteger(json.text) : Number(json.text)
+  if (json instanceof LongNumber)
+    return type === 'int64' && json.isWhole ? (anyValue(json) as number | bigint) : numberOf(Number(json.text), type)
   const isWord = json === 'NaN' || json === 'Infinity' || json === '-Infinity'
   return isWord && type.startsWith('float') ? Number(json) : fail(json, type)
 }

@@ -1,6 +1,7 @@
 import type { Field, Type } from 'protobufjs'
 import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField, shownValue } from './data-error.ts'
+import { isDecimal } from './decimal.ts'
 import { isWrapper, mapKeyText, messageOf } from './protobuf-names.ts'
 import { type Member, membersOf } from './protobuf-schema.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
@@ -47,7 +48,7 @@ function valueWriter(schema: Schema, field: Field, rule: NullRule): Write {
   if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field, rule)
   if (!field.repeated) return refuse(schema, field)
   const write = elementWriter(schema.values as Schema, field, rule)
-  const ofNull = nullIn(field)
+  const ofNull = isDecimal(schema.values as Schema) ? () => write('0') : nullIn(field)
   return (value) => {
     if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
     return value.map((one: unknown) => (one === null || one === undefined ? ofNull() : write(one)))

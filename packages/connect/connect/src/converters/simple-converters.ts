@@ -86,6 +86,11 @@ export function numberConverter(name: string): Converter | null {
         throw new DataError(`${name} cannot write a ${typeof value}`)
       const bytes = Buffer.alloc(format.size)
       format.write(bytes, value)
+      const isExact = format.type.startsWith('int')
+        ? Number.isInteger(Number(value))
+        : typeof value === 'number' || Number.isSafeInteger(Number(value))
+      if (!isExact)
+        throw new DataError(`${name} cannot write ${value} exactly. Convert it with the Cast transformation first.`)
       return bytes
     },
     decode(_topic, bytes) {

@@ -3,8 +3,8 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, parseInteger } from '../converters/decimal.ts'
 import { doubleJson, floatJson } from '../converters/json-text.ts'
 import { type Data, isNull } from '../record.ts'
-import { DATE, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
-import { bySchema, fieldsOf, fieldValue, KAFKA, ofPart, type TransformClass, withFields } from './transformation.ts'
+import { DATE, type NullRule, orDefault, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
+import { bySchema, fieldsOf, KAFKA, ofPart, type TransformClass, withFields } from './transformation.ts'
 
 const CAST = {
   spec: {
@@ -48,19 +48,24 @@ export const cast: TransformClass<typeof CAST> = {
         }),
       ),
     )
-    return ofPart(part, (data) => (isNull(data) ? data : castFields(data, spec.fields, castSchema)))
+    const rule = { nullIsDefault: config['replace.null.with.default'] }
+    return ofPart(part, (data) => {
+      if (isNull(data)) return data
+      const value = castFields(data, spec.fields, rule)
+      return { schema: data.schema && castSchema(data.schema), value }
+    })
   },
 }
 
-function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, castSchema: (schema: Schema) => Schema): Data {
+function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, rule: NullRule): object {
   const fields = fieldsOf(data, 'cast types')
   const value: Record<string, unknown> = { ...fields }
   for (const [name, type] of types) {
     const schema = data.schema?.fields?.find((one) => one.name === name)?.schema ?? null
     if (schema === null ? !(name in fields) || data.schema !== null : false) continue
-    value[name] = castValue(schema === null ? fields[name] : fieldValue(fields[name], { schema }), type, schema)
+    value[name] = castValue(schema === null ? fields[name] : orDefault(schema, fields[name], rule), type, schema)
   }
-  return { schema: data.schema === null ? null : castSchema(data.schema), value }
+  return value
 }
 
 function specOf(list: readonly string[]): Spec {

@@ -242,7 +242,11 @@ function flattenInto(
     const inner = schema?.fields?.[at]?.schema ?? null
     const isNested = inner === null ? isMap(value) : inner.type === 'struct'
     if (isNested)
-      flattenInto(into, value as Fields | null, { schema: inner, prefix: prefix + name + delimiter, delimiter })
+      flattenInto(into, value === null ? null : fieldsOf({ schema: inner, value }, 'flattening'), {
+        schema: inner,
+        prefix: prefix + name + delimiter,
+        delimiter,
+      })
     else into[prefix + name] = inner === null ? value : fieldValue(value, { schema: inner })
   }
 }

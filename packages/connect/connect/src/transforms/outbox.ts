@@ -2,7 +2,7 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { parseExactly } from '../converters/json-text.ts'
 import { decodeValue } from '../converters/json-values.ts'
-import type { Data, Header } from '../record.ts'
+import { type Data, type Header, isTombstone } from '../record.ts'
 import { OPTIONAL_STRING, type Schema, TIMESTAMP } from '../schema.ts'
 import { javaReplacement } from './java-regex.ts'
 import { isEnvelope } from './new-record-state.ts'
@@ -77,7 +77,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
     const replacement = javaReplacement(config['route.topic.replacement'])
     return (record) => {
       const { schema, value } = record.value
-      if (value === null) return null
+      if (isTombstone(record)) return null
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       if (event['op'] === 'd') return null

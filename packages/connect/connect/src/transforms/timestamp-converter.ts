@@ -69,7 +69,7 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
         (schema.fields ?? []).map((one) => (one.name === name ? { name, schema: schemaOf(one.schema) } : one)),
       ),
     )
-    return ofPart(part, ({ schema, value }) => {
+    return ofPart(part, ({ schema, value = null }) => {
       if (name === '') return { schema: schema === null ? null : convertedWhole(schema), value: convert(value, schema) }
       if (value === null) return { schema, value }
       const fields = fieldsOf({ schema, value }, 'convert timestamp formats')

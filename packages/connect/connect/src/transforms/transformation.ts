@@ -64,8 +64,14 @@ export function fieldsOf({ schema, value }: Data, purpose: string): Fields {
   return value instanceof Map ? Object.fromEntries(value) : (value as Fields)
 }
 
-/** A copy of a struct's schema with other fields. */
+/** A copy of a struct's schema with other fields. Throws if two have the same name, because one value would replace the other. */
 export function withFields(schema: Schema, fields: readonly Field[]): Schema {
+  const names = new Set<string>()
+  for (const { name } of fields) {
+    if (names.has(name))
+      throw new DataError(`two fields would have the name "${name}". Rename one with ReplaceField first.`)
+    names.add(name)
+  }
   return Object.freeze({ ...schema, fields })
 }
 
