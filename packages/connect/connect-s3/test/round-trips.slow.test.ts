@@ -6,7 +6,9 @@ import {
   type RecordToPut,
   runSink,
   runSource,
+  type Schema,
   type SourceRecord,
+  STRING,
 } from '@millrace/connect'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { S3Server } from '../../../core/s3/test/s3-server.ts'
@@ -71,6 +73,18 @@ it.each(seeds(3).flatMap((seed) => FORMATS.map((format) => [format, seed] as con
     await roundTrip(random.pick(CONVERTERS), [restored[0]!.value], registry.url)
   },
 )
+
+const struct = (...fields: NonNullable<Schema['fields']>): Schema => ({ type: 'struct', fields })
+
+it('keeps a dotted name apart from a nested field in Parquet', async () => {
+  const row = struct({ name: 'a', schema: struct({ name: 'b', schema: STRING }) }, { name: 'a.b', schema: STRING })
+  const value = {
+    schema: struct({ name: 'row', schema: row }),
+    value: { row: { a: { b: 'nested' }, 'a.b': 'dotted' } },
+  }
+  const [restored] = await backUpAndRestore([{ topic: 'orders', value }], { 'format.class': 'ParquetFormat' })
+  expect(restored?.value.value).toEqual(value.value)
+})
 
 const hex = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString('hex')
 const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }

@@ -1,10 +1,11 @@
 import type { TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, expect, inject, it } from 'vitest'
-import type { SourceConnector, SourceContext } from '../src/connector.ts'
+import { afterAll, beforeAll, expect, inject, it, onTestFinished } from 'vitest'
+import type { SinkConnector, SinkContext, SourceConnector, SourceContext } from '../src/connector.ts'
 import { runSource } from '../src/harness/run-source.ts'
 import { pause } from '../src/pause.ts'
 import type { SourceRecord } from '../src/record.ts'
 import { STRING } from '../src/schema.ts'
+import { startTestRegistry } from './converters/test-registry.ts'
 import { drawOf } from './draw.ts'
 import { configure, startCluster, startTestWorker } from './workers.ts'
 
@@ -113,4 +114,38 @@ it('fails a task that rejects its input, unless errors are tolerated', async () 
   await using tolerant = await runSource(listSource([null, VALID]), { 'errors.tolerance': 'all' })
   expect(await tolerant.take(1)).toHaveLength(1)
   expect(tolerant.rejected).toHaveLength(1)
+})
+
+it('counts a record once if neither its key nor its value can be converted, and one that its sink rejects', async () => {
+  const registry = await startTestRegistry()
+  onTestFinished(() => registry.close())
+  const rejecting: SinkConnector = {
+    kind: 'sink',
+    name: 'rejecting',
+    version: '1',
+    config: {},
+    createTask() {
+      let context: SinkContext<unknown>
+      return {
+        start: (given) => void (context = given),
+        async put(records) {
+          for (const record of records) await context.reject(record, new Error('malformed'), 'ignore')
+        },
+      }
+    },
+  }
+  await cluster.client.admin.createTopic({ name: 'bad', partitions: 1 })
+  await cluster.send('bad', [{ key: 'text', value: 'text' }, { value: '{"schema":null,"payload":1}' }])
+  await using worker = await startTestWorker(cluster, { connectors: [rejecting] })
+  await configure(worker, 'sink', {
+    'connector.class': 'rejecting',
+    topics: 'bad',
+    'errors.tolerance': 'all',
+    'key.converter': 'AvroConverter',
+    'key.converter.schema.registry.url': registry.url,
+    'value.converter': 'JsonConverter',
+  })
+  await expect
+    .poll(() => worker.assignments.runner('sink', 0)?.counts, { timeout: 60_000 })
+    .toMatchObject({ failed: 2, skipped: 2 })
 })

@@ -13,6 +13,7 @@ import {
 } from '@millrace/connect'
 import {
   type AsyncBuffer,
+  type ColumnChunk,
   type FileMetaData,
   parquetMetadata,
   parquetRead,
@@ -58,7 +59,12 @@ export const readParquet: Reader = async function* (object) {
     let rows: readonly Record<string, unknown>[] = []
     const onComplete = (read: readonly Record<string, unknown>[]): void => void (rows = read)
     const { compressors } = checked
-    const options = { file, metadata: { ...metadata, row_groups: [checked.group] }, parsers: PARSERS, compressors }
+    const options = {
+      file,
+      metadata: withEscapedNames({ ...metadata, row_groups: [checked.group] }),
+      parsers: PARSERS,
+      compressors,
+    }
     await parquetRead({ ...options, utf8: false, rowFormat: 'object', onComplete })
     for (const row of rows) yield () => ({ schema, value: fromParquet(schema, row) })
   }
@@ -92,6 +98,23 @@ function bufferOf({ buffer, byteOffset, length }: Uint8Array): ArrayBuffer {
 
 function exact(value: number | bigint): number | bigint {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value
+}
+
+/** The library joins paths with dots, and would confuse the field `a.b` with the field `b` of the struct `a`. */
+function withEscapedNames(metadata: FileMetaData): FileMetaData {
+  const escapeColumn = ({ meta_data: data, ...column }: ColumnChunk): ColumnChunk =>
+    data === undefined
+      ? column
+      : { ...column, meta_data: { ...data, path_in_schema: data.path_in_schema.map(escapeName) } }
+  return {
+    ...metadata,
+    schema: metadata.schema.map((element) => ({ ...element, name: escapeName(element.name) })),
+    row_groups: metadata.row_groups.map((group) => ({ ...group, columns: group.columns.map(escapeColumn) })),
+  }
+}
+
+function escapeName(name: string): string {
+  return name.replaceAll('.', '\0')
 }
 
 /** The library would read decimals as numbers, which are not exact. */
@@ -226,7 +249,9 @@ function fromParquet(schema: Schema, value: unknown): unknown {
   switch (schema.type) {
     case 'struct': {
       const row = value as Readonly<Record<string, unknown>>
-      return Object.fromEntries((schema.fields ?? []).map((one) => [one.name, fromParquet(one.schema, row[one.name])]))
+      return Object.fromEntries(
+        (schema.fields ?? []).map((one) => [one.name, fromParquet(one.schema, row[escapeName(one.name)])]),
+      )
     }
     case 'array':
       return itemsOf(value as readonly unknown[] | object).map((one) => fromParquet(schema.values as Schema, one))

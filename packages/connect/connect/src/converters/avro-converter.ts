@@ -86,7 +86,7 @@ const JSON_TEXT: Schema = Object.freeze({ type: 'string', name: 'io.confluent.co
 /** The value for avsc of a connector's value. Avro's values are those of connectors, except maps. */
 export function toAvro(schema: Schema, given: unknown, rule: NullRule): unknown {
   const value = orDefault(schema, given, rule)
-  if (value === null) return null
+  if (value === null || value === undefined) return null
   if (schema === JSON_TEXT) return anyJson(value)
   if (schema.type === 'array') return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, rule))
   if (schema.type === 'struct') {

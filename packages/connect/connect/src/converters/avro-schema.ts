@@ -1,5 +1,15 @@
 import { isDeepStrictEqual } from 'node:util'
-import { DATE, DECIMAL, type Field, OPTIONAL_STRING, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
+import {
+  DATE,
+  DECIMAL,
+  type Field,
+  OPTIONAL_STRING,
+  orDefault,
+  type Schema,
+  type SchemaType,
+  TIME,
+  TIMESTAMP,
+} from '../schema.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
@@ -183,16 +193,32 @@ function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; r
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
   // The default must belong to the first type of a union.
   const avro = plainAvro(schema, names)
-  return { type: optional === true ? [avro, 'null'] : avro, default: defaultJson(schema, given) }
+  return { type: optional === true ? [avro, 'null'] : avro, default: defaultJson(schema, given, names) }
 }
 
-/** Avro writes a bytes default as a string with one character per byte. */
-function defaultJson(schema: Schema, value: unknown): unknown {
-  if (value === null) return null
-  if (Array.isArray(value)) return value.map((one) => defaultJson(schema.values as Schema, one))
+/** Avro writes bytes as a string with one character per byte, at any depth of a default. */
+function defaultJson(schema: Schema, value: unknown, names: Names): unknown {
+  if (value === null || value === undefined) return null
+  const { type, fields = [], keys, values } = schema
+  const part = (own: Schema | undefined, one: unknown): unknown => defaultJson(own as Schema, one, names)
+  if (type === 'array') return (value as unknown[]).map((one) => part(values, one))
+  if (type === 'struct') {
+    const [avroNames, struct] = [names.fields(fields), value as Record<string, unknown>]
+    return Object.fromEntries(
+      fields.map(({ name, schema: own }, at) => [avroNames[at], part(own, orDefault(own, struct[name], KEEP_NULL))]),
+    )
+  }
+  if (type === 'map') {
+    const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
+    if (keys?.type === 'string' && keys.optional !== true)
+      return Object.fromEntries(entries.map(([key, one]) => [key, part(values, one)]))
+    return entries.map(([key, one]) => ({ key: part(keys, key), value: part(values, one) }))
+  }
   const json = parseToWrite(encodeValue(withAvroScale(schema), value))
-  return schema.type === 'bytes' ? Buffer.from(json as string, 'base64').toString('latin1') : json
+  return type === 'bytes' ? Buffer.from(json as string, 'base64').toString('latin1') : json
 }
+
+const KEEP_NULL = { nullIsDefault: false }
 
 function mapOf({ keys, values }: Schema, more: object, names: Names): AvroSchema {
   const [key, value] = [keys as Schema, values as Schema]
@@ -321,11 +347,23 @@ function withDefault(schema: Schema, json: unknown): Schema {
 }
 
 function defaultValue(schema: Schema, json: unknown): unknown {
-  const [first] = schema.fields ?? []
+  if (json === null && schema.optional === true) return null
+  if (json === null || json === undefined) return decodeValue(schema, json)
+  const { type, fields = [], keys, values } = schema
+  const [first] = fields
   // The default of a union is one of its first type.
   if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
-  if (schema.type === 'array' && Array.isArray(json))
-    return json.map((one) => (one === null ? null : defaultValue(schema.values as Schema, one)))
+  const part = (own: Schema | undefined, one: unknown): unknown => defaultValue(own as Schema, one)
+  if (Array.isArray(json)) {
+    if (type === 'array') return json.map((one) => part(values, one))
+    const entries = json as ({ readonly key?: unknown; readonly value?: unknown } | null)[]
+    if (type === 'map') return new Map(entries.map((one) => [part(keys, one?.key), part(values, one?.value)]))
+  } else if (typeof json === 'object') {
+    const parts = new Map(Object.entries(json))
+    if (type === 'map') return new Map(Array.from(parts, ([key, one]) => [key, part(values, one)]))
+    if (type === 'struct')
+      return Object.fromEntries(fields.map((one) => [one.name, part(one.schema, parts.get(one.name))]))
+  }
   return decodeValue(schema, schema.type === 'bytes' ? Buffer.from(String(json), 'latin1').toString('base64') : json)
 }
 

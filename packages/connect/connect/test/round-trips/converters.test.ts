@@ -1,11 +1,14 @@
 import type { Registry } from '@millrace/registry-server'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { type AvroSchema, avroSchemaOf, schemaOfAvro } from '../../src/converters/avro-schema.ts'
 import { CONVERTER_CLASSES } from '../../src/converters/converters.ts'
 import { headerOfText, headerText } from '../../src/converters/header-text.ts'
+import { parseExactly } from '../../src/converters/json-text.ts'
 import type { Data } from '../../src/record.ts'
+import type { Schema } from '../../src/schema.ts'
 import { startTestRegistry } from '../converters/test-registry.ts'
 import { CONVERTERS, createConverter, roundTrip } from './converters.ts'
-import { RandomData, sample, seeds } from './random-data.ts'
+import { comparable, RandomData, sample, seeds } from './random-data.ts'
 
 let registry: Registry
 beforeAll(async () => {
@@ -98,4 +101,24 @@ it.each([
   const data = await createConverter('AvroConverter', registry.url).decode('nodes', bytes)
   expect(data.value).toEqual({ part })
   for (const converter of CONVERTERS) expect(await roundTrip(converter, [data], registry.url)).toHaveLength(1)
+})
+
+const defaults = ({ fields = [] }: Schema): unknown =>
+  fields.map(({ schema }) => comparable({ schema, value: schema.default ?? null }))
+
+it('the defaults of fields come back from an Avro schema', () => {
+  for (const seed of seeds(50)) {
+    const { schema } = new RandomData(seed).struct()
+    const read = schemaOfAvro(parseExactly(JSON.stringify(avroSchemaOf(schema))) as AvroSchema)
+    expect(defaults(read), `seed ${seed}`).toEqual(defaults(schema))
+  }
+})
+
+it('keeps structs of the same name apart', async () => {
+  const fields = ['sku', 'reason'].map((name) => ({
+    name,
+    schema: { type: 'struct', name: 'Item', fields: [{ name, schema: { type: 'string' } }] } satisfies Schema,
+  }))
+  const value = { sku: { sku: 'pen' }, reason: { reason: 'broken' } }
+  expect(await throughPairs([{ schema: { type: 'struct', fields }, value }])).toBe(16)
 })
