@@ -33,7 +33,7 @@ const FAULTS: readonly Input[] = [
   { timestamp: 2 ** 50 },
 ]
 
-function listSource(inputs: readonly Input[]): SourceConnector {
+function listSource(inputs: readonly Input[], pollSize = 4): SourceConnector {
   return {
     kind: 'source',
     name: 'list',
@@ -54,7 +54,8 @@ function listSource(inputs: readonly Input[]): SourceConnector {
       }
       return {
         start: (given) => void (context = given),
-        poll: async () => (next < inputs.length ? inputs.slice(next, next + 4).map(read) : pause(50).then(() => [])),
+        poll: async () =>
+          next < inputs.length ? inputs.slice(next, next + pollSize).map(read) : pause(50).then(() => []),
       }
     },
   }
@@ -80,7 +81,7 @@ it.each([
     }
     await cluster.client.admin.createTopic({ name, partitions: 1, configs })
     await using worker = await startTestWorker(cluster, {
-      connectors: [listSource(inputs)],
+      connectors: [listSource(inputs, boundary === 'poll' ? inputs.length : draw(1, 8))],
       properties: { 'group.id': `group-${name}`, 'exactly.once.source.support': support },
     })
     await configure(worker, name, {

@@ -364,7 +364,8 @@ function defaultValue(schema: Schema, json: unknown): unknown {
     if (type === 'struct')
       return Object.fromEntries(fields.map((one) => [one.name, part(one.schema, parts.get(one.name))]))
   }
-  return decodeValue(schema, schema.type === 'bytes' ? Buffer.from(String(json), 'latin1').toString('base64') : json)
+  if (type === 'bytes' && typeof json !== 'string') throw new DataError('the default of bytes is not a string')
+  return decodeValue(schema, type === 'bytes' ? Buffer.from(json as string, 'latin1').toString('base64') : json)
 }
 
 function metadataOf(avro: AvroType): Partial<Schema> {

@@ -1,4 +1,12 @@
-import type { Producer, ProducerRecord, SentRecord, Transaction } from '@millrace/client'
+import { ErrorCode } from '@millrace/base'
+import {
+  KafkaError,
+  type Producer,
+  type ProducerRecord,
+  SendAllError,
+  type SentRecord,
+  type Transaction,
+} from '@millrace/client'
 import { hasRejection, withoutRejected } from './rejected-records.ts'
 import { converted, type ConvertedPart, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
 import type { SourceItem } from './source-loop.ts'
@@ -80,21 +88,42 @@ export class SourceTransaction {
 
   /** Resolves with the records that were not skipped. */
   private async sendOrSkip(records: readonly ProducerRecord[]): Promise<readonly ProducerRecord[]> {
-    const { errors, producer, fail } = this.parts
-    for (let left = records; ;) {
+    const { errors } = this.parts
+    let left = records
+    let splits = 0
+    for (let earlier: readonly (readonly ProducerRecord[])[] = []; ; earlier = await this.restart()) {
+      let isRewriting = true
       try {
+        for (const part of earlier) await this.attempt.transaction.sendAll(part)
+        isRewriting = false
         await this.attempt.transaction.sendAll(left)
         return left
       } catch (error) {
         if (this.retained === null && errors.toleratesAll) throw tooLargeToSkip(error)
-        left = withoutRejected(left, error, errors)
+        if (hasRejection(error) && !isRewriting) left = withoutRejected(left, error, errors)
+        else if (this.retained === null || !isAbortedBySplit(error) || ++splits > MAX_SPLITS) throw error
       }
-      await this.attempt.abort()
-      this.attempt = await beginAttempt(producer, fail)
-      this.wasRewritten = true
-      for (const earlier of this.retained ?? []) await this.attempt.transaction.sendAll(earlier)
     }
   }
+
+  /** Begins a new transaction of the producer, and resolves with what it must write again. */
+  private async restart(): Promise<readonly (readonly ProducerRecord[])[]> {
+    await this.attempt.abort()
+    this.attempt = await beginAttempt(this.parts.producer, this.parts.fail)
+    this.wasRewritten = true
+    return this.retained ?? []
+  }
+}
+
+/** Each split halves the batches of a partition, so this many isolate any record. */
+const MAX_SPLITS = 32
+
+/** Splitting a batch that is too large can end the transaction before the producer knows which record is to blame. */
+function isAbortedBySplit(error: unknown): boolean {
+  return (
+    error instanceof SendAllError &&
+    error.outcomes.some((one) => one instanceof KafkaError && one.code === ErrorCode.TRANSACTION_ABORTABLE)
+  )
 }
 
 function tooLargeToSkip(error: unknown): unknown {
