@@ -17,6 +17,12 @@ export interface LeaderServices {
   readonly pending: PendingReplicas
 }
 
+/** With acks=1, NOT_LEADER_OR_FOLLOWER tells a client that its batch was not written. One that has waited for the high watermark may have been. */
+function withUnknownOutcome(callback: AppendCallback): AppendCallback {
+  return (error, ...result) =>
+    callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
+}
+
 /**
  * The batches that clients produce to a leader: staged on arrival, and written at the end of the turn with one write. While the disk does not
  * keep up, or has not done the last truncation, they stay staged, and their requests wait.
@@ -71,7 +77,7 @@ export class LeaderAppends {
     }
     const verdict = replica.producers.check(batch, origin)
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
-    queue.stage(batch, acks, callback)
+    queue.stage(batch, acks, acks === requestedAcks ? callback : withUnknownOutcome(callback))
     if (queue.stagedCount === 1) services.pending.addProduced(this)
   }
 
