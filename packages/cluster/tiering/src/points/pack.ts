@@ -18,14 +18,18 @@ export class PackWriter {
   }
 
   /** Adds ranges until the pack is full, and returns an extent for each one that it has begun. `read` gives the first batches of a range. */
-  async fill(ranges: readonly LogRange[], read: (range: LogRange) => Promise<readonly Uint8Array[]>): Promise<Extent[]> {
+  async fill(
+    ranges: readonly LogRange[],
+    read: (range: LogRange) => Promise<readonly Uint8Array[]>,
+  ): Promise<Extent[]> {
     const extents: Extent[] = []
     for (const range of ranges) {
       const { topicId, partition, below } = range
       let extent = this.append(null, await read(range), below)
       while (extent.endOffset < below && this.bytes < LIMITS.packBytes)
         extent = this.append(extent, await read({ ...range, from: extent.endOffset }), below)
-      if (extent.endOffset > below) throw new IoError('EIO', `${topicId}-${partition}`, `offset ${below} is inside a batch`)
+      if (extent.endOffset > below)
+        throw new IoError('EIO', `${topicId}-${partition}`, `offset ${below} is inside a batch`)
       extents.push(extent)
       if (this.bytes >= LIMITS.packBytes) break
     }

@@ -118,9 +118,7 @@ it.each(ALL)(
         value?.(row.value as Fields, row.schema as Schema) ?? row.value,
       )
       expect(result.headers.slice(0, headers.length), `seed ${seed}`).toEqual(headers)
-      expect(result.key, `seed ${seed}`).toEqual(
-        type === 'ValueToKey' || type === 'EventRouter' ? NOT_NULL : key,
-      )
+      expect(result.key, `seed ${seed}`).toEqual(type === 'ValueToKey' || type === 'EventRouter' ? NOT_NULL : key)
       for (const part of [result.key, result.value])
         expect(comparable(throughJson(part)), `seed ${seed}`).toEqual(comparable(part))
     }

@@ -179,7 +179,7 @@ export class Connection {
   /** For requests without a response (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
   async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
-    const parts = this.encode(api as Api, this.version(api as Api), request)
+    const parts = this.encode(api, this.version(api), request)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const written = (error?: Error | null): void => {
       if (error) reject(this.failure ?? new ConnectionError(`${this.name}: ${error.message}`))

@@ -112,7 +112,7 @@ export const SASL_OPTION: argument.Kind = {
   fits: (value) => NONE.has(value) || mechanism.fits(value),
   parts: (value, at) => {
     if (NONE.has(value)) return
-    if ('exchange' in (value as object)) return customMechanism.parts?.(value, at)
+    if ('exchange' in value) return customMechanism.parts?.(value, at)
     mechanism.parts?.(value, at)
     const isToken = (value as TokenOptions).mechanism === 'OAUTHBEARER'
     ;(isToken ? tokenOptions : passwordOptions).parts?.(value, at)

@@ -168,7 +168,7 @@ function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated
     : wanted < earliest
       ? `begins at offset ${earliest} now: records were deleted before they were processed`
       : `ends at offset ${latest} now: the topic was recreated or has lost records`
-  refuse(
+  return refuse(
     `The task must resume at offset ${wanted} of topic ${topic} partition ${facts.partition}, which ${problem}.`,
     "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
   )

@@ -131,7 +131,7 @@ it.each(rowOf('app').map((acl, at) => ({ ...acl, at })))(
     await revoke(acl)
     // Tasks read settings when they start, and purge with their first commit.
     const isPeriodic = acl.operation === 'describe-configs' || acl.operation === 'delete'
-    if (isPeriodic) deployment.worker?.['runners'].forEach((runner) => runner.restart())
+    if (isPeriodic) deployment.worker?.['runners'].forEach((runner) => void runner.restart())
     await deployment.sendRound()
     const isOnlyForStart = acl.operation === 'create' || (isPeriodic && acl.resourceName === `cities.${name}`)
     if (!isOnlyForStart) {

@@ -150,7 +150,7 @@ it('entries go on when their task starts again, and reject when it has moved awa
     if (found.push(key) > 1) continue
     const runner = first['runners'].get('events-0')
     const before = runner?.running
-    runner?.restart()
+    void runner?.restart()
     await expect.poll(() => runner?.running !== before).toBe(true)
   }
   expect(found.toSorted()).toEqual(keys.toSorted())
@@ -200,11 +200,12 @@ it('asks the task of the left table for the result of a foreign-key join', async
   await using cluster = await startCluster({ topics: { lines, prices } })
   const app = streams('invoices')
   const format = json<(typeof keys)[number]>()
+  const priceList = app.table('prices', { value: json<number>() })
   app
     .stream('lines', { value: format })
     .keyBy((line) => line, { key: format })
     .toTable('current')
-    .join('priced', app.table('prices', { value: json<number>() }), { key: () => 'tea' }, (_, price) => price)
+    .join('priced', priceList, { key: () => 'tea' }, (_, price) => price)
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
   const priced = worker.store<number, object>('priced')
   await expect.poll(() => Promise.all(keys.map((key) => priced.get(key)))).toEqual(keys.map(() => 4))
