@@ -165,7 +165,7 @@ export class BucketOwnership {
       foreign: `${store.url} has the data of another cluster, so this cluster writes nothing there. Run ${restore} to continue that cluster, or set remote.log.storage.url to this cluster's own prefix.`,
       superseded: `Another cluster has taken over ${store.url}, so this cluster no longer writes there. Move its clients to the restored cluster and stop it.`,
       missing: `${store.url} on this broker is not the store that the cluster has claimed, so this broker writes nothing there. Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared. Only if all brokers report this and the store is the right one, create the empty object ${claim} there.`,
-      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, and remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
+      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, move the folder ${POINTS_FOLDER} away, and only then remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
     }[this.state]
   }
 

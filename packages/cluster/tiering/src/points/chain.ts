@@ -8,14 +8,25 @@ const MERGED_EXTENTS = 8
 /** A merge puts each byte into an extent that is at least this many times as large, which bounds how often it is uploaded. */
 const MERGE_GROWTH = 4
 
-/** The extents that a new point takes over. `sparsePacks` have mostly garbage, so their extents are moved. */
+/** The end of a log or of a part of it. */
+export interface LogEnd {
+  readonly endOffset: number
+  readonly lastEpoch: number | undefined
+}
+
+/**
+ * The extents that a new point takes over. `sparsePacks` have mostly garbage, so their extents are moved. `source` is the end of the log
+ * from which an unfinished chain was uploaded: such a chain may end before all leader epochs of the note.
+ */
 export function keptExtents(
   chain: readonly Extent[],
   note: LogNote,
-  sparsePacks: ReadonlySet<string>,
+  { sparsePacks, source }: { readonly sparsePacks: ReadonlySet<string>; readonly source: LogEnd | undefined },
 ): readonly Extent[] {
   const live = chain.filter(({ endOffset }) => endOffset > note.tailOffset)
-  if (!isPrefix(live, note) || bytesOf(live) > 2 * note.localBytes) return []
+  const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
+  if (live.length > 0 && !isSameHistory) return []
+  if (bytesOf(live) > 2 * note.localBytes) return []
   // Moving an extent of the purged part moves all earlier ones, too.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = bytesOf(live.filter(isPurged)) <= LIMITS.packBytes
@@ -45,12 +56,15 @@ export function withExtent(chain: readonly Extent[], extent: Extent): readonly E
   return chain.toSpliced(chain.findLastIndex(({ baseOffset }) => baseOffset < extent.baseOffset) + 1, 0, extent)
 }
 
+/** Its epoch is undefined if the note does not reach back that far. */
+export function logEnd({ epochs }: LogNote, endOffset: number): LogEnd {
+  return { endOffset, lastEpoch: epochs.findLast(({ startOffset }) => startOffset < endOffset)?.epoch }
+}
+
 /** Two logs with a record of the same leader epoch at the same offset are equal below it (KIP-101). */
-function isPrefix(chain: readonly Extent[], { epochs, endOffset }: LogNote): boolean {
-  const last = chain.at(-1)
-  if (last === undefined) return true
-  const epoch = epochs.findLast(({ startOffset }) => startOffset < last.endOffset)?.epoch
-  return last.endOffset <= endOffset && epoch === last.lastEpoch
+function isPrefix(end: LogEnd | undefined, note: LogNote): boolean {
+  if (end?.lastEpoch === undefined) return false
+  return end.endOffset <= note.endOffset && logEnd(note, end.endOffset).lastEpoch === end.lastEpoch
 }
 
 /** The index from which small extents are uploaded again together with the new records. */

@@ -3,7 +3,7 @@ import { partitionKey } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, damageIn } from '../restore/bucket.ts'
 import type { LogNote, LogRange } from './calls.ts'
-import { keptExtents, missingRanges, withExtent } from './chain.ts'
+import { keptExtents, type LogEnd, logEnd, missingRanges, withExtent } from './chain.ts'
 import { removeData } from './expiry.ts'
 import {
   type Catalog,
@@ -54,6 +54,8 @@ export class PointWriter {
   private deltaBytes = 0
   /** By `partitionKey`. Their extents are in the bucket, but may have holes. */
   private logs = new Map<string, SavedLog>()
+  /** By `partitionKey`: where the logs ended when their uploads for the next point were last planned. */
+  private readonly sources = new Map<string, LogEnd>()
   private sparsePacks: ReadonlySet<string> = new Set()
   private logBytes = 0
 
@@ -79,6 +81,7 @@ export class PointWriter {
     const points = await this.list()
     this.previous = null
     this.logs = new Map()
+    this.sources.clear()
     this.base = EMPTY_CATALOG
     this.header = EMPTY_HEADER
     for (const point of points.toReversed()) if (await this.load(point, points.at(-1))) break
@@ -120,12 +123,14 @@ export class PointWriter {
 
   /** Decides what the leader that took these notes has to upload. */
   *plan(notes: readonly LogNote[]): Steps<UploadPlan> {
+    const { sparsePacks, sources } = this
     const [shrinking, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
     for (const chunk of inChunks(notes, LOGS_PER_STEP)) {
       for (const note of chunk) {
         const key = partitionKey(note)
         const before = this.logs.get(key)
-        const extents = keptExtents(before?.extents ?? [], note, this.sparsePacks)
+        const extents = keptExtents(before?.extents ?? [], note, { sparsePacks, source: sources.get(key) })
+        sources.set(key, logEnd(note, note.endOffset))
         if (extents !== before?.extents || !hasBounds(before, note)) this.logs.set(key, savedLog(note, extents))
         const savedEnd = before?.extents.at(-1)?.endOffset ?? 0
         const isShrinking = note.tailOffset > savedEnd && note.localBytes <= LIMITS.packBytes
@@ -246,6 +251,7 @@ export class PointWriter {
       if (logs.set(key, log).size % LOGS_PER_STEP === 0) yield
     }
     this.logs = next
+    this.sources.clear()
     const imageParts: Uint8Array[] = []
     for (const part of content.imageParts) {
       imageParts.push(part)

@@ -36,6 +36,8 @@ import {
 } from '../../src/index.ts'
 
 export const MINUTE_MS = 60_000
+/** Fewer than a broker notes, so that short logs have more. */
+const NOTED_EPOCHS = 2
 
 interface Entry {
   readonly epoch: number
@@ -101,9 +103,9 @@ export class ModelLog {
       endOffset: entries.length,
       head: null,
       leaderEpoch: this.epoch,
-      epochs: entries.flatMap(({ epoch }, at) =>
-        epoch === entries[at - 1]?.epoch ? [] : [{ epoch, startOffset: at }],
-      ),
+      epochs: entries
+        .flatMap(({ epoch }, at) => (epoch === entries[at - 1]?.epoch ? [] : [{ epoch, startOffset: at }]))
+        .slice(-NOTED_EPOCHS),
       purgedEnd,
       localBytes: 200 * (entries.length - start),
       isCompacted,
@@ -161,7 +163,8 @@ export class Model {
     this.restart()
   }
 
-  async take(): Promise<ListedPoint> {
+  /** The cut is dropped after `maxPacks`, like one that takes too long. */
+  async take({ maxPacks = Infinity } = {}): Promise<ListedPoint> {
     const { writer } = this
     const takenMs = (this.nowMs += MINUTE_MS)
     this.cuts.set(
@@ -172,11 +175,12 @@ export class Model {
     await writer.open()
     const { fresh, moved } = await this.bucket.inTurns(writer.plan(notes))
     const stored = (bytes: number): void => void (this.uploadedBytes += bytes)
+    let packs = 0
+    const check = (): void => {
+      if (++packs > maxPacks) throw new IoError('EAGAIN', '', 'injected')
+    }
     for (const ranges of [fresh, moved])
-      await uploadRanges(
-        { call: this.broker(), writer, brokerId: 1, cut: ZERO_UUID, check: () => undefined, stored },
-        ranges,
-      )
+      await uploadRanges({ call: this.broker(), writer, brokerId: 1, cut: ZERO_UUID, check, stored }, ranges)
     return writer.write({ takenMs, notes, retention: {}, imageParts: createImage().snapshotParts() })
   }
 

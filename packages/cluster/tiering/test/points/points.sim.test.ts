@@ -76,6 +76,23 @@ it('keeps chains short, and reads each pack once', async () => {
   expect(model.requests).toBe(2 + new Set(point.logs.flatMap(({ extents }) => extents.map(({ pack }) => pack))).size)
 })
 
+it('completes the upload of a log with many leader epochs over several cuts and elections', async () => {
+  using _ = overrideLimits({ packBytes: 8192 })
+  const model = modelWithLogs(1)
+  const log = model.logs[0] as ModelLog
+  for (let count = 0; count < 800; count++) {
+    if (count % 20 === 0) log.elect(0)
+    log.append(0, 'old')
+  }
+  for (let round = 0; round < 8; round++) {
+    await model.take({ maxPacks: 1 }).catch(ignoreInjected)
+    log.elect(0)
+    log.append(0, 'new')
+  }
+  await model.check(await model.take({ maxPacks: 1 }))
+  expect(model.uploadedBytes).toBeLessThan(1.2 * log.entries.length * log.batch(1).length)
+})
+
 it('does not let a small log keep the pack of a large one that has expired', async () => {
   const model = modelWithLogs(2)
   const large = model.logs[1] as ModelLog
