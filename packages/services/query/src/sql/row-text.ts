@@ -25,14 +25,22 @@ function isJson(text: string): boolean {
   }
 }
 
-/** As in RFC 4180, with one newline after each line. */
+/** As in RFC 4180, with one newline after each line. Text that a spreadsheet would run as a formula gets a leading apostrophe. */
 export function csvRows(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
   const lines = [...(titles === null ? [] : [titles]), ...rows]
-  return lines.map((row) => `${row.map((value) => csvCell(sqlText(value))).join()}\n`).join('')
+  return lines.map((row) => `${row.map((value) => csvCell(value)).join()}\n`).join('')
 }
 
-function csvCell(text: string): string {
-  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+/** Spreadsheets skip leading white space, and some accept the full-width signs. */
+const FORMULA = /^[\s\p{Cc}]*[-=+@－＝＋＠]/u
+/** Keys and long decimals are text, but such text is not a formula. */
+const NEGATIVE_NUMBER = /^-\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
+
+function csvCell(value: SqlValue): string {
+  const plain = sqlText(value)
+  const text = typeof value === 'string' && FORMULA.test(plain) && !NEGATIVE_NUMBER.test(plain) ? `'${plain}` : plain
+  // Depending on its locale, a spreadsheet also splits at semicolons and tabs.
+  return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }
 
 /** A value as plain text; null is empty. */
