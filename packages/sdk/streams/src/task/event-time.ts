@@ -127,7 +127,8 @@ export class InputWatermark implements Watermark {
   }
 
   record(eventTime: number, writtenAt: number, { now, realTime }: Clock): void {
-    if (eventTime > this.time && isPlausible(eventTime, realTime)) this.time = eventTime
+    if (!isPlausible(eventTime, realTime)) return
+    if (eventTime > this.time) this.time = eventTime
     this.idleAt = now + this.idleMs
     this.lagMs = now - this.time
     // The time that a recent record has waited for the task to start is not lag: windows that ended meanwhile close without further delay.
