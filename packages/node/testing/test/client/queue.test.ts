@@ -11,7 +11,7 @@ function confirmations(): { confirmed: Acknowledgement[]; onAcknowledged: (one: 
   return { confirmed, onAcknowledged: (one) => one.error === null && confirmed.push(one) }
 }
 
-test('three workers share the existing records of one partition, and each record is accepted once', async () => {
+test.concurrent('three workers share the existing records of one partition, and each record is accepted once', async (context) => {
   const [group, topic] = [newName(), await newTopic()]
   await client.producer({ compression: 'gzip' }).sendAll(Array.from({ length: 500 }, () => ({ topic, value: 'job' })))
   const { confirmed, onAcknowledged } = confirmations()
@@ -21,13 +21,13 @@ test('three workers share the existing records of one partition, and each record
   const runs = queues.map((queue) =>
     queue.run({ concurrency: 2 }, () => (busy.add(queue).size === 3 ? allBusy.resolve() : allBusy.promise)),
   )
-  await expect.poll(() => confirmed.length, PATIENT).toBe(500)
+  await context.expect.poll(() => confirmed.length, PATIENT).toBe(500)
   await Promise.all([...queues.map((queue) => queue.close()), ...runs])
   expect(new Set(confirmed.map(({ offset }) => offset)).size).toBe(500)
   expect(new Set(confirmed.map(({ type, attempt }) => `${type} ${attempt}`))).toEqual(new Set(['accept 1']))
 })
 
-test('a worker waits for a topic that matches its pattern, and follows it when it is created again', async () => {
+test.concurrent('a worker waits for a topic that matches its pattern, and follows it when it is created again', async (context) => {
   const topic = newName()
   const values: (string | null)[] = []
   const queue = client.queue({ group: newName(), topics: [new RegExp(topic)], value: text })
@@ -37,13 +37,30 @@ test('a worker waits for a topic that matches its pattern, and follows it when i
   for (const value of ['first', 'second']) {
     await client.admin.createTopic({ name: topic, partitions: 1 })
     await client.producer().send({ topic, value })
-    await expect.poll(() => values, PATIENT).toContain(value)
+    await context.expect.poll(() => values, PATIENT).toContain(value)
     await client.admin.deleteTopic(topic)
   }
   await Promise.all([queue.close(), running])
+  expect([...new Set(values)]).toEqual(['first', 'second'])
 })
 
-test('records that keep failing, cannot succeed or cannot be decoded become dead letters', async () => {
+test.concurrent('a dead letter that is too large is written once its topic allows it, and other records continue', async (context) => {
+  const [topic, deadLetter] = [await newTopic(), newName()]
+  await client.admin.createTopic({ name: deadLetter, partitions: 1, configs: { 'max.message.bytes': '100' } })
+  await client.producer().sendAll(['bad', 'good'].map((value) => ({ topic, value })))
+  const { confirmed, onAcknowledged } = confirmations()
+  const queue = client.queue({ group: newName(), topics: [topic], value: text, onAcknowledged })
+  const running = queue.run({ deadLetter }, ({ value }) => {
+    if (value === 'bad') throw new NonRetriableError('hopeless')
+  })
+  await context.expect.poll(() => confirmed, PATIENT).toMatchObject([{ offset: 1 }])
+  await client.admin.configs.alter([{ type: 'topic', name: deadLetter, changes: { 'max.message.bytes': '100000' } }])
+  await context.expect.poll(() => confirmed[1], PATIENT).toMatchObject({ offset: 0, type: 'accept', attempt: 1 })
+  await Promise.all([queue.close(), running])
+  expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
+})
+
+test.concurrent('records that keep failing, cannot succeed or cannot be decoded become dead letters', async (context) => {
   const [topic, deadLetter] = [await newTopic(), await newTopic()]
   await client.producer().sendAll(['"failing"', '"hopeless"', '{', '"good"'].map((value) => ({ topic, value })))
   const { confirmed, onAcknowledged } = confirmations()
@@ -51,12 +68,12 @@ test('records that keep failing, cannot succeed or cannot be decoded become dead
   const running = queue.run({ retry: { attempts: 7, delayMs: 1 }, deadLetter }, ({ value }) => {
     if (value !== 'good') throw value === 'failing' ? new Error(value) : new NonRetriableError('hopeless')
   })
-  await expect.poll(() => confirmed.filter(({ type }) => type === 'accept').length, PATIENT).toBe(4)
+  await context.expect.poll(() => confirmed.filter(({ type }) => type === 'accept').length, PATIENT).toBe(4)
   await Promise.all([queue.close(), running])
   expect(await failuresIn(deadLetter)).toEqual(['0: Error 7', '1: NonRetriableError 1', '2: DecodingError 1'])
 })
 
-test('a pattern matches neither the dead letter topic, whose records would fail without end, nor its progress', async () => {
+test.concurrent('a pattern matches neither the dead letter topic, whose records would fail without end, nor its progress', async (context) => {
   const [group, topic] = [newName(), await newTopic()]
   const deadLetter = `${topic}.dead`
   await client.admin.createTopics([deadLetter, `${deadLetter}.sent-back`].map((name) => ({ name, partitions: 1 })))
@@ -64,7 +81,7 @@ test('a pattern matches neither the dead letter topic, whose records would fail 
   const { confirmed, onAcknowledged } = confirmations()
   const queue = client.queue({ group, topics: [new RegExp(`${topic}.*`)], onAcknowledged })
   const running = queue.run({ deadLetter }, () => Promise.reject(new NonRetriableError('hopeless')))
-  await expect.poll(() => confirmed.length, PATIENT).toBeGreaterThan(0)
+  await context.expect.poll(() => confirmed.length, PATIENT).toBeGreaterThan(0)
   const offsets = await client.admin.shareGroups.offsets(group)
   await Promise.all([queue.close(), running])
   expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
@@ -121,22 +138,6 @@ test('a record that takes down its workers becomes a dead letter at its last del
   }
   expect(attempts).toEqual([1, 2])
   expect(await failuresIn(deadLetter)).toEqual(['0: DeliveryLimitError 2'])
-})
-
-test('a dead letter that is too large is written once its topic allows it, and other records continue', async () => {
-  const [topic, deadLetter] = [await newTopic(), newName()]
-  await client.admin.createTopic({ name: deadLetter, partitions: 1, configs: { 'max.message.bytes': '100' } })
-  await client.producer().sendAll(['bad', 'good'].map((value) => ({ topic, value })))
-  const { confirmed, onAcknowledged } = confirmations()
-  const queue = client.queue({ group: newName(), topics: [topic], value: text, onAcknowledged })
-  const running = queue.run({ deadLetter }, ({ value }) => {
-    if (value === 'bad') throw new NonRetriableError('hopeless')
-  })
-  await expect.poll(() => confirmed, PATIENT).toMatchObject([{ offset: 1 }])
-  await client.admin.configs.alter([{ type: 'topic', name: deadLetter, changes: { 'max.message.bytes': '100000' } }])
-  await expect.poll(() => confirmed[1], PATIENT).toMatchObject({ offset: 0, type: 'accept', attempt: 1 })
-  await Promise.all([queue.close(), running])
-  expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
 })
 
 test.skipIf(cluster === null)('a job keeps its lock while the followers of its partition are removed', async () => {
