@@ -296,7 +296,8 @@ export class Fetcher {
     const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
     if (!isUnknown || lease.failures === 0) lease.unknownSince = null
     if (isUnknown && group === null) lease.unknownSince ??= now
-    const isDeleted = now - (lease.unknownSince ?? now) > cluster.options.retryTimeoutMs
+    const deletedAfterMs = Number.isFinite(giveUpAfterMs) ? giveUpAfterMs : cluster.options.retryTimeoutMs
+    const isDeleted = now - (lease.unknownSince ?? now) > deletedAfterMs
     const continues = (isUnknown && group !== null) || mayContinue(error)
     if (!continues || isDeleted || now - lease.failingSince > giveUpAfterMs) return this.fail(error)
     lease.notBefore = now + backoff(cluster.retryPolicy(), lease.failures++)

@@ -38,7 +38,7 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail'
   /**
    * The iteration fails if retriable errors prevent reading a partition for longer than this. Default: the client's retry timeout
-   * with `until: 'end'`, otherwise no limit. For a deleted topic the limit is always the retry timeout.
+   * with `until: 'end'`, otherwise no limit. Without a limit, a deleted topic still fails it after the retry timeout.
    */
   readonly giveUpAfterMs?: number
   /** Closes the consumer when it is aborted. */

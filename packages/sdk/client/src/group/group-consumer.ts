@@ -221,15 +221,13 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * Commits all handled records, and the one that the loop is currently handling, unless a callback such as `onRevoke` is running. With `offsets` it commits those instead, for applications with
    * `commit: 'manual'` that store records later. Offsets of lost partitions are skipped. If a partition was assigned to this member again, so are offsets below
    * the one at which it resumed, because other members have consumed past them; `seek` allows them. So are offsets from before a loss that it has not reached again.
+   * With `runInTransactions`, a call without offsets does nothing.
    */
   async commit(offsets?: readonly NewOffset[]): Promise<void> {
     const { reading, committer } = this
-    if (offsets === undefined && this.mode === 'transactions')
-      throw refusal(
-        'consumer.commit() cannot be used with runInTransactions, because it could commit records whose output is aborted.',
-        'Remove the call: each transaction commits its own offsets.',
-      )
     if (offsets === undefined) {
+      // Each transaction commits its own offsets, and the open one may still be aborted.
+      if (this.mode === 'transactions') return
       // The commit must fail if the group has already assigned the partition of the current record to another member.
       const current = this.calling === 0 ? this.passCurrent() : []
       return committer.commit([...new Set([...reading.all, ...current])])
