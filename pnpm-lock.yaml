@@ -1204,9 +1204,18 @@ importers:
       '@millrace/runtime':
         specifier: workspace:*
         version: link:../../cluster/runtime
+      '@millrace/test-servers':
+        specifier: workspace:*
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
         version: link:../../node/testing
+      '@types/pg':
+        specifier: ^8.23.1
+        version: 8.23.1
+      pg:
+        specifier: ^8.23.1
+        version: 8.23.1
 
   packages/services/registry-server:
     dependencies:

@@ -50,8 +50,9 @@ const SECURED_FILES = TEST_FILES.filter(
   return /^packages\/(cli|sdk|connect|services)\//.test(folders) ? [{ path, part: partOf(path) }] : []
 })
 
-/** The round trips of connectors span packages, and are also a part of their own. */
+/** The round trips of connectors span packages, and are also a part of their own. So are the queries that PostgreSQL judges. */
 function randomParts(path: string): readonly string[] {
+  if (path.endsWith('postgres-queries.test.ts')) return [partOf(path), 'sql']
   return /connect.*round-trips/.test(path) ? [partOf(path), 'round-trips'] : [partOf(path)]
 }
 

@@ -22,7 +22,7 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
 /** Notified of a comparison that is probably not what its author meant. The message is built lazily. */
 export type OnDoubt = (
   sentence: () => string,
-  kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits',
+  kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits' | 'not-json',
 ) => void
 
 /**
@@ -121,7 +121,8 @@ export function sortKey(value: Scalar): string {
 
 const MAX_SHOWN = 40
 
-function shown(text: string): string {
+/** Text as a message quotes it. */
+export function shown(text: string): string {
   return JSON.stringify(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text)
 }
 

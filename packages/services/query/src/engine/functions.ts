@@ -6,12 +6,14 @@ import {
   type OnDoubt,
   type Operator,
   type Scalar,
+  shown,
   sortKey,
 } from '../comparing/comparison.ts'
 import { unmarked } from '../comparing/marked-json.ts'
+import { type ArithmeticOperator, calculate, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
-/** The functions through which a rewritten statement compares. */
+/** The functions through which a rewritten statement compares and calculates. */
 export const FUNCTIONS = {
   '=': 'millrace_equal',
   '!=': 'millrace_unequal',
@@ -24,16 +26,25 @@ export const FUNCTIONS = {
   joinKey: 'millrace_join_key',
   text: 'millrace_text',
   forJson: 'millrace_for_json',
-  dividend: 'millrace_dividend',
+  fieldText: 'millrace_field_text',
+  notJson: 'millrace_not_json',
+  condition: 'millrace_condition',
+  invalidTime: 'millrace_invalid_time',
+  outOfDomain: 'millrace_out_of_domain',
+  number: 'millrace_number',
+  calculate: 'millrace_calculate',
+  divideFields: 'millrace_divide_fields',
   ranked: 'millrace_ranked',
   unranked: 'millrace_unranked',
 } as const
 
 const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
 
+type AddFunction = (name: string, compute: (...values: SqlValue[]) => SqlValue) => void
+
 /** Registers the rules of `comparing/` with a database. SQLite takes the number of arguments of a function from its parameters. */
 export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
-  const add = (name: string, compute: (...values: SqlValue[]) => SqlValue): void =>
+  const add: AddFunction = (name, compute) =>
     db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
   for (const operator of COMPARISONS) {
     const holds = comparison(operator, onDoubt)
@@ -51,14 +62,7 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
       ? null
       : truth(isLike(textOf(text), textOf(pattern), textOf(escape))),
   )
-  add(FUNCTIONS.dividend, (a, b) => {
-    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
-      onDoubt(
-        () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
-        'division',
-      )
-    return a
-  })
+  addOperators(add, onDoubt)
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values have the same one, but "007" and "7" have, too.
@@ -73,6 +77,48 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   })
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
+}
+
+/** Where SQLite would silently give null or 0, these fail or add a note. */
+function addOperators(add: AddFunction, onDoubt: OnDoubt): void {
+  add(FUNCTIONS.number, toNumber)
+  add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
+  add(FUNCTIONS.divideFields, (left, right) => {
+    const [a, b] = [toNumber(left), toNumber(right)]
+    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
+      onDoubt(
+        () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
+        'division',
+      )
+    return calculate(a, '/', b)
+  })
+  add(FUNCTIONS.condition, toCondition)
+  add(FUNCTIONS.fieldText, fieldText)
+  add(FUNCTIONS.notJson, (value) => {
+    if (value !== null) onDoubt(() => `${shown(textOf(value))} is not JSON, so its fields are null.`, 'not-json')
+    return null
+  })
+  add(FUNCTIONS.invalidTime, (name, given) => {
+    if (given !== null)
+      onDoubt(() => `${String(name)} gives null for ${shown(textOf(given))}, which is not a valid time.`, 'no-time')
+    return null
+  })
+  add(FUNCTIONS.outOfDomain, (name, given) => {
+    if (given === null) return null
+    throw new Error(`${String(name)}(${textOf(given)}) is undefined. Exclude such values with "where" or "case".`)
+  })
+}
+
+/** What PostgreSQL's `->>` gives for the JSON of a field: `true` and `1.50`, where SQLite's gives 1 and 1.5. */
+function fieldText(json: SqlValue): string | null {
+  if (typeof json !== 'string' || json === 'null') return null
+  return json.startsWith('"') ? (JSON.parse(json) as string) : unmarked(json)
+}
+
+function toCondition(value: SqlValue): SqlValue {
+  if (typeof value !== 'string') return value
+  if (/^(?:true|false|0|1)$/i.test(value)) return truth(/^[t1]/i.test(value))
+  throw new Error(`${shown(value)} is neither true nor false. Compare the field with a value, or use "is not null".`)
 }
 
 /** A user who converts milliseconds since 1970 to seconds or minutes wants no fraction. */

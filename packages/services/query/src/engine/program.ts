@@ -21,6 +21,7 @@ import {
   type TopicRow,
 } from './messages.ts'
 import { quoted, rewritten } from './rewriting/statement.ts'
+import { RefusedExpression } from './rewriting/terms.ts'
 import { Spellings } from './spellings.ts'
 
 const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
@@ -189,8 +190,9 @@ class Program {
         )
       return found.sql
     } catch (error) {
+      if (error instanceof RefusedExpression) throw error
       this.inexact(
-        `This statement compares times, and numbers that are text, as text. It could not be rewritten: ${(error as Error).message}.`,
+        `This statement compares times, and numbers that are text, as text, and uses SQLite's operators. It could not be rewritten: ${(error as Error).message}.`,
       )
       return sql
     }

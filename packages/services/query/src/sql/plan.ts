@@ -163,7 +163,10 @@ const ADVICE = [
     /^near /,
     'Topic names that contain dots or hyphens, or are SQL keywords, need double quotes: "shop.orders", "group".',
   ],
-  [/malformed JSON/, 'Some values are not JSON. Leave them out with: where json_valid(value)'],
+  [
+    /malformed JSON/,
+    "Some values are not JSON. Leave them out with: where json_valid(value). A nested field is value->'a'->>'b'.",
+  ],
 ] as const
 
 /** What a user can do about an error of SQLite. */

@@ -9,10 +9,16 @@ export function jsonRows(columns: readonly string[], rows: readonly QueryRow[]):
 }
 
 function jsonOf(value: SqlValue): string {
-  if (typeof value === 'bigint') return String(value)
-  if (value instanceof Uint8Array) return JSON.stringify({ base64: Buffer.from(value).toString('base64') })
-  if (typeof value === 'number' && !Number.isFinite(value)) return JSON.stringify(String(value))
-  return typeof value === 'string' && isJson(value) ? value.replaceAll(/[\r\n]/g, ' ') : JSON.stringify(value)
+  return typeof value === 'string' && isJson(value)
+    ? value.replaceAll(/[\r\n]/g, ' ')
+    : JSON.stringify(jsonValue(value))
+}
+
+/** The form of a value that `JSON.stringify` writes without loss. */
+export function jsonValue(value: SqlValue): unknown {
+  if (typeof value === 'bigint') return (JSON as unknown as { rawJSON(text: string): object }).rawJSON(String(value))
+  if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString('base64') }
+  return typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
 }
 
 function isJson(text: string): boolean {

@@ -45,7 +45,7 @@ describe('a rewritten statement', () => {
     'select n in ((select n from t where n > 1)), n not in ((select n from t where n > 2)) from t',
     'select a.* from topic a join topic b on a.offset < b.offset order by time desc',
     "select (key, n) < ('b', 3), (key, n) >= ('b', 3), (key, n) = (null, 1), (key, n) != (null, 1), (key, n) is (null, 4) from t",
-    "select 12 / (value->>'a') / 2, 2 * (value->>'a') / 4, value->>'a' / 0, value->>'l' / 2 from t",
+    "select 12 / (value->>'a') / 2, 2 * (value->>'a') / 4 from t",
     `select column1 like 'a!%!_!!%' escape '!', column1 like 'aA%%' escape 'A', column1 like '_%' escape null from (values ('a%_!z'), ('ab_!'), ('a%x!'))`,
   ])('gives what SQLite gives for plain values: %s', (sql) => {
     expect(rows(sql)).toEqual(plain.prepare(sql).all())
@@ -98,6 +98,40 @@ describe('a rewritten statement', () => {
   ])('draws a random number once: %s', (always) => {
     const sql = `with recursive c(x) as (select 1 union all select x + 1 from c where x < 200) select sum(${always}) as n from c`
     expect(rows(sql)).toEqual([{ n: 200 }])
+  })
+
+  const RECORD = `(select '{"s":"Ada","n":5,"d":1.50,"b":true,"t":"true","l":[1,2]}' as value, 'text' as other)`
+
+  it.each([
+    ["value->>'s' || ' ' || value->>'d' || coalesce(value->>'b', '')", 'Ada 1.50true'],
+    ["'n=' || value->>'n' + 1", 'n=6'],
+    ["sqrt(4) + coalesce(ln(value->>'none'), 1)", 3],
+    ["-value->>'n'", -5],
+    ["value->>'d' % 0.4", 0.3],
+    ["value->>'t' and value->'b'", 1],
+  ])('%s is %j', (sql, n) => {
+    expect(rows(`select ${sql} as n from ${RECORD}`)).toEqual([{ n }])
+  })
+
+  it.each([
+    ["value->>'n' / 0", 'division by zero'],
+    ["value->>'l' / 2", 'not a number'],
+    ["sum(value->>'s')", 'not a number'],
+    ["cast(value->>'s' as integer)", 'not a number'],
+    ["value->>'n' * 9223372036854775807", 'out of range'],
+    ["sqrt(-value->>'n')", 'is undefined'],
+    ["not value->>'s'", 'neither true nor false'],
+    ["value->>'s'->>'x'", 'malformed JSON'],
+    ["value->'l' || '[3]'", 'does not join'],
+    ["value->'l'->>0 + 1", 'ambiguous'],
+  ])('%s fails: %s', (sql, message) => {
+    expect(() => rows(`select ${sql} from ${RECORD}`)).toThrow(message)
+  })
+
+  it('says why a field of text and an invalid time are null', () => {
+    doubts.length = 0
+    expect(rows(`select coalesce(other->>'a', date(other), date(null)) as n from ${RECORD}`)).toEqual([{ n: null }])
+    expect(doubts).toEqual([expect.stringContaining('"text" is not JSON'), expect.stringContaining('date gives null')])
   })
 
   it('doubts comparisons that cannot be meant', () => {

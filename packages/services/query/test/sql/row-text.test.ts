@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { csvRows } from '../../src/sql/row-text.ts'
+import { csvRows, jsonValue } from '../../src/sql/row-text.ts'
 
 it.each(['=1+1', '+SUM(A1:A2)', '-2+3', '@SUM(1)', ' =1', '＝1'])('%j stays text in a spreadsheet', (text) => {
   expect(csvRows([text], [[text]])).toBe(`'${text}\n'${text}\n`)
@@ -7,4 +7,9 @@ it.each(['=1+1', '+SUM(A1:A2)', '-2+3', '@SUM(1)', ' =1', '＝1'])('%j stays tex
 
 it('numbers stay numbers, and separators are quoted', () => {
   expect(csvRows(null, [[-5, -5n, '-12.50', 'a;=1', '\t="a"', null]])).toBe(`-5,-5,-12.50,"a;=1","'\t=""a""",\n`)
+})
+
+it('JSON keeps long integers, bytes and infinities', () => {
+  const row = [2n ** 53n + 1n, Uint8Array.of(1), Infinity, null]
+  expect(JSON.stringify(row.map(jsonValue))).toBe('[9007199254740993,{"base64":"AQ=="},"Infinity",null]')
 })

@@ -1,5 +1,5 @@
 import { BUDGETS, countOf, html, type Markup, momentText, sizeText } from '@millrace/base'
-import { estimateQuery, RecordDecoder } from '@millrace/query'
+import { estimateQuery, jsonValue, RecordDecoder } from '@millrace/query'
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../failures.ts'
 import { Turns } from '../jobs/turns.ts'
@@ -212,5 +212,10 @@ export const queryRowsPage: Page = { path: '/query/rows', place: 'query', show: 
 async function download({ query, visitor }: PageRequest): Promise<PageView> {
   const result = queries.look(visitor, query['run'] ?? '')?.result ?? null
   if (result === null) throw new Refusal(404, 'This result has expired.', 'Run the statement again.')
-  return { title: 'Rows', main: html``, data: result.rows, file: fileOf(result, query['as']) }
+  return {
+    title: 'Rows',
+    main: html``,
+    data: result.rows.map((row) => row.map(jsonValue)),
+    file: fileOf(result, query['as']),
+  }
 }

@@ -1,19 +1,25 @@
 import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
 import { heldNumber } from '../../comparing/numbers.ts'
+import { isArithmetic } from '../arithmetic.ts'
+import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import type { Cursor } from './cursor.ts'
 import { pathInto } from './paths.ts'
 import {
+  asCondition,
+  asNumber,
   asText,
+  calculated,
   called,
   compared,
-  divided,
+  concatenated,
   inList,
   inQuery,
   isRandom,
   joinKeyOf,
   onlyJson,
   READS_JSON,
+  RefusedExpression,
   same,
   type Term,
 } from './terms.ts'
@@ -29,21 +35,23 @@ export interface Surroundings {
   isIndexed(a: Term, b: Term): boolean
 }
 
-/** The operators of SQLite, from the lowest precedence (https://sqlite.org/lang_expr.html). */
+/** The operators of SQLite, from the lowest precedence (https://sqlite.org/lang_expr.html). `||` has PostgreSQL's, so fields and sums are its operands. */
 const LEVELS = [
   'or',
   'and',
   '= == != <> is between in like glob regexp match isnull notnull not',
   '< <= > >=',
   'escape',
-  '& | << >>',
+  '& | << >> ||',
   '+ -',
   '* / %',
-  '|| -> ->>',
+  '-> ->>',
   'collate',
 ].map((words) => words.split(' '))
 const LEVEL_OF: ReadonlyMap<string, number> = new Map(LEVELS.flatMap((words, at) => words.map((word) => [word, at])))
 const EQUALITY = LEVEL_OF.get('=') as number
+const SUM = LEVEL_OF.get('+') as number
+const FIELD = LEVEL_OF.get('->') as number
 
 const QUERY = /^(?:select|with|values)$/
 
@@ -59,7 +67,7 @@ export class Expressions {
 
   /** Stops before an operator with a lower precedence than `least`. */
   read(least = 0): Term {
-    let term = this.operand()
+    let term = this.operand(least)
     for (;;) {
       const level = LEVEL_OF.get(this.cursor.word())
       if (level === undefined || level < least) return term
@@ -73,19 +81,26 @@ export class Expressions {
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
-    if (sign === '/') return { sql: divided(left, right) }
+    if (isArithmetic(sign)) return { sql: calculated(left, sign, right) }
     const isCollated = left.isCollated === true || right.isCollated === true
-    if (sign.startsWith('->')) {
-      const path = pathInto(left, right, this.around.names)
-      return {
-        sql: `${onlyJson(left)} ${sign} ${path.sql}`,
-        isJson: sign === '->',
-        isField: sign === '->>',
-        isCollated,
-      }
-    }
-    const sql = sign === '||' ? `${asText(left)} || ${asText(right)}` : `${left.sql} ${sign} ${right.sql}`
-    return { sql, isCollated }
+    if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
+    if (sign === '||') return { sql: concatenated(left, right), isCollated }
+    const convert = sign === 'escape' ? asText : asCondition
+    return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated }
+  }
+
+  private field(json: Term, arrow: string, step: Term): Term {
+    const next = this.cursor.word()
+    // PostgreSQL calculates with the index here, and SQLite with the element.
+    if (/^[-+*/%]$/.test(next) && !step.sql.startsWith("'"))
+      throw new RefusedExpression(
+        `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
+      )
+    const [source, path] = [onlyJson(json), pathInto(json, step, this.around.names).sql]
+    const sql = `${source} ${arrow} ${path}`
+    return arrow === '->'
+      ? { sql, isJson: true }
+      : { sql, isField: true, text: `${FUNCTIONS.fieldText}(${source} -> ${path})` }
   }
 
   /** `=` and the operators of the same precedence. */
@@ -107,7 +122,7 @@ export class Expressions {
       if (isRandom(left)) return `((${left.sql}) between (${least.sql}) and (${right().sql}))`
       return `(${compared(left, '>=', least)} and ${compared(left, '<=', right())})`
     }
-    if (!Object.hasOwn(OPERATORS, sign)) return `(${left.sql} ${sign} ${right().sql})`
+    if (!Object.hasOwn(OPERATORS, sign)) return `(${asText(left)} ${sign} ${asText(right())})`
     return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
   }
 
@@ -133,20 +148,23 @@ export class Expressions {
     return this.cursor.isAtEnd ? [] : this.cursor.list(() => this.read())
   }
 
-  private operand(): Term {
+  private operand(least: number): Term {
     const { cursor } = this
     const word = cursor.word()
     const { kind } = cursor.next
     if (kind === 'number') return numberTerm(cursor.take())
     if (kind === 'string' || word === 'null') return literalTerm(cursor.take())
-    if (cursor.takes('not')) return { sql: `(not ${this.read(EQUALITY).sql})` }
-    if (cursor.takes('case')) return { sql: this.choice() }
+    if (cursor.takes('not')) return { sql: `(not ${asCondition(this.read(EQUALITY))})` }
+    if (cursor.takes('case')) return this.choice()
     if (cursor.takes('(')) return this.enclosed()
     if (kind !== 'sign') return this.named()
     if (!/^[-+~]$/.test(word)) throw new Error(`expected a value, found "${word}"`)
     cursor.take()
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
-    return { sql: `${word} ${this.operand().sql}` }
+    // In PostgreSQL, `~a + b` is `~(a + b)`.
+    const term = this.read(Math.max(least, word === '~' ? SUM : FIELD))
+    if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true }
+    return { sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${calculated(term, '|', { sql: '0' })})` }
   }
 
   /** After an opening parenthesis. */
@@ -158,19 +176,24 @@ export class Expressions {
   }
 
   /** After `case`. */
-  private choice(): string {
+  private choice(): Term {
     const { cursor } = this
     const subject = cursor.word() === 'when' ? null : this.read()
     const isNative = subject === null || isRandom(subject)
-    let sql = `(case ${isNative ? (subject?.sql ?? '') : ''}`
+    const branches: (readonly [start: string, result: Term])[] = []
     while (cursor.takes('when')) {
-      const condition = this.read()
+      const term = this.read()
       cursor.needs('then')
-      sql += ` when ${isNative ? condition.sql : compared(subject, '=', condition)} then ${this.read().sql}`
+      const condition = subject === null ? asCondition(term) : isNative ? term.sql : compared(subject, '=', term)
+      branches.push([`when ${condition} then`, this.read()])
     }
-    if (cursor.takes('else')) sql += ` else ${this.read().sql}`
+    if (cursor.takes('else')) branches.push(['else', this.read()])
     cursor.needs('end')
-    return `${sql} end)`
+    const write = (convert: (result: Term) => string): string => {
+      const body = branches.map(([start, result]) => `${start} ${convert(result)}`).join(' ')
+      return `(case ${isNative ? (subject?.sql ?? '') : ''} ${body} end)`
+    }
+    return { sql: write(({ sql }) => sql), text: write(asText) }
   }
 
   /** A column, or the call of a function. */
@@ -178,7 +201,7 @@ export class Expressions {
     const { cursor } = this
     let name = cursor.next.text.toLowerCase()
     let sql = cursor.take()
-    if (cursor.takes('(')) return { sql: this.call(name) }
+    if (cursor.takes('(')) return this.call(name)
     while (cursor.takes('.')) {
       name = cursor.next.text.toLowerCase()
       sql += `.${cursor.take()}`
@@ -186,7 +209,7 @@ export class Expressions {
     return { sql, column: name }
   }
 
-  private call(name: string): string {
+  private call(name: string): Term {
     const { cursor, around } = this
     const isDistinct = !cursor.takes('all') && cursor.takes('distinct')
     const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
@@ -202,7 +225,8 @@ export class Expressions {
         cursor.needs(')')
       }
     if (cursor.takes('over')) clauses += ` over ${cursor.take()}`
-    return called({ name, isDistinct, values, rest, clauses })
+    const sql = called({ name, isDistinct, values, rest, clauses })
+    return name === 'coalesce' || name === 'ifnull' ? { sql, text: `${name}(${values.map(asText).join()})` } : { sql }
   }
 }
 

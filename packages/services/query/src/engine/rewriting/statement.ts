@@ -3,7 +3,7 @@
 import type { ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { Expressions, type Surroundings } from './expressions.ts'
-import { isRandom, sortKeyOf, type Term } from './terms.ts'
+import { asCondition, isRandom, sortKeyOf, type Term } from './terms.ts'
 
 export interface Rewritten {
   readonly sql: string
@@ -94,7 +94,7 @@ class Statement implements Surroundings {
     const { cursor, expressions } = this
     const word = cursor.word()
     if (word === 'select') return this.select(query)
-    if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${expressions.read().sql}`
+    if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${asCondition(expressions.read())}`
     if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
     if (cursor.takes('group', 'by'))
       return `group by ${cursor.list(() => this.groupKey(expressions.read(), query)).join()}`

@@ -1,5 +1,6 @@
-// Rewrites expressions that compare. Each result is a call or is parenthesized, so it can replace the expression anywhere.
+// Rewrites expressions that compare or calculate. Each result is a call or is parenthesized, so it can replace the expression anywhere.
 import type { Operator } from '../../comparing/comparison.ts'
+import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 
 /** An expression, rewritten. */
@@ -17,9 +18,14 @@ export interface Term {
   readonly isJson?: boolean
   /** It is what `->>` gives. */
   readonly isField?: boolean
+  /** The expression where text is needed, if SQLite's conversion would change a field. */
+  readonly text?: string
   /** It is a query in parentheses. */
   readonly isQuery?: boolean
 }
+
+/** An expression that SQLite would evaluate differently from PostgreSQL. Its statement must not run. */
+export class RefusedExpression extends Error {}
 
 const LIST = '"the list"'
 
@@ -50,16 +56,35 @@ function comparedRows(a: readonly Term[], operator: Operator, b: readonly Term[]
   return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
 }
 
-/** SQLite drops the remainder of two integers. That surprises with fields, because the double 5.0 of a record is the 5 of JSON. */
-export function divided(a: Term, b: Term): string {
-  const hasField = /->>|json_extract\(/.test(a.sql + b.sql)
-  return `${hasField ? `${FUNCTIONS.dividend}(${a.sql}, ${b.sql})` : a.sql} / ${b.sql}`
+export function calculated(a: Term, operator: ArithmeticOperator, b: Term): string {
+  // Integer division surprises with fields, because the double 5.0 of a record is the 5 of JSON. So it gets a note.
+  if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
+    return `${FUNCTIONS.divideFields}(${a.sql}, ${b.sql})`
+  return `${FUNCTIONS.calculate}(${a.sql}, '${operator}', ${b.sql})`
+}
+
+export function concatenated(a: Term, b: Term): string {
+  if (a.isJson === true || b.isJson === true)
+    throw new RefusedExpression(
+      '|| does not join the JSON that -> gives. Use ->> to join text, or json_patch to merge objects.',
+    )
+  return `((${asText(a)}) || (${asText(b)}))`
+}
+
+export function asNumber({ sql }: Term): string {
+  return `${FUNCTIONS.number}(${sql})`
+}
+
+/** SQLite would take a field with any text, also "true", for false. */
+export function asCondition(term: Term): string {
+  return term.isField === true || term.isJson === true ? `${FUNCTIONS.condition}(${term.sql})` : term.sql
 }
 
 /** `is`: the same as `=`, and true for two nulls. */
 export function same(a: Term, b: Term): string {
+  if (/^(?:true|false)$/i.test(b.sql)) return `((${asCondition(a)}) is ${b.sql})`
   const native = `((${a.sql}) is (${b.sql}))`
-  return /^(?:null|true|false)$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
+  return /^null$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
 }
 
 /** What an index for a join has of a value. */
@@ -68,8 +93,8 @@ export function joinKeyOf({ sql, literal }: Term): string {
 }
 
 /** A field that becomes text keeps all its digits, and a value is the displayed text. */
-export function asText({ sql, isField, column }: Term): string {
-  return isField === true || column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql
+export function asText({ sql, text, column }: Term): string {
+  return text ?? (column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql)
 }
 
 type KeyOf = (term: Term, at: number) => string
@@ -124,9 +149,15 @@ function rowInQuery(row: Term, width: number, query: string): string {
 /** Accepts JSON as defined by RFC 8259, and SQLite's binary form of it. */
 const JSON_FORMS = 5
 
-/** SQLite aborts a statement when it looks up a field in text that is not JSON. One such record must not hide the others. */
-export function onlyJson({ sql, literal, isJson }: Term): string {
-  return literal !== undefined || isJson === true ? sql : `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, null)`
+/**
+ * SQLite aborts a statement when it looks up a field in text that is not JSON. One such record must not hide the others, so a column gives null, with a
+ * note. In any other expression it remains an error.
+ */
+export function onlyJson({ sql, column }: Term): string {
+  if (column === undefined) return sql
+  // Keys and values are counted when the records are read.
+  const otherwise = column === 'key' || column === 'value' ? 'null' : `${FUNCTIONS.notJson}(${sql})`
+  return `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, ${otherwise})`
 }
 
 export interface Call {
@@ -141,7 +172,11 @@ export interface Call {
 
 export const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
 
-const READS_TEXT = /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim)$/
+const READS_TEXT =
+  /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim|upper|lower)$/
+const READS_NUMBERS = /^(?:sum|total|avg|abs|round|ceil|ceiling|floor|trunc|sign|exp)$/
+const HAS_DOMAIN = /^(?:sqrt|pow|power|ln|log|log2|log10|asin|acos|acosh|atanh)$/
+const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff)$/
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
 
 export function called({ name, isDistinct, values, rest, clauses }: Call): string {
@@ -156,6 +191,13 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
   if (name === 'nullif' && second !== undefined && !isRandom(first))
     return `iif(${compared(first, '=', second)}, null, ${first.sql})`
   if (READS_TEXT.test(name) || (name === 'cast' && /text|char|clob/i.test(rest))) return call(values.map(asText))
+  if (READS_NUMBERS.test(name) || (name === 'cast' && !/blob/i.test(rest))) return call(values.map(asNumber))
+  // These give null for invalid arguments. The text of the arguments is null if one of them is.
+  const checked = (sql: string, report: string): string =>
+    `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
+  if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)
+  if (READS_TIME.test(name)) return checked(call(plain), FUNCTIONS.invalidTime)
+  if (name === 'mod' && second !== undefined) return calculated(first, '%', second)
   if (WRITES_JSON.test(name))
     return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
   return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)

@@ -1,0 +1,95 @@
+// PostgreSQL judges random queries. `npm run hunt -- sql --minutes 10` tries new seeds.
+import { DatabaseSync } from 'node:sqlite'
+import { SeededRandom } from '@millrace/runtime'
+import { HAS_SERVERS, startServer } from '@millrace/test-servers'
+import { createTestCluster } from '@millrace/testing'
+import { Client, DatabaseError } from 'pg'
+import { expect, inject, it } from 'vitest'
+import { withLongNumbersMarked } from '../src/comparing/marked-json.ts'
+import { addFunctions } from '../src/engine/functions.ts'
+import { rewritten } from '../src/engine/rewriting/statement.ts'
+import { RecordDecoder, runQuery } from '../src/index.ts'
+import { QueryGenerator } from './query-generator.ts'
+
+const SEED = process.env['MILLRACE_SEED'] ?? '1'
+const QUERIES_PER_TABLE = 300
+const NUMERIC_OID = 1700
+const DATA_ERROR = /is not a number|division by zero|out of range/
+
+type Cell = string | number | bigint | boolean | Uint8Array | null
+type Outcome = readonly (readonly (string | null)[])[] | 'error'
+
+function cellText(cell: Cell): string | null {
+  return cell === null ? null : String(typeof cell === 'boolean' ? Number(cell) : cell)
+}
+
+async function judge(postgres: Client, text: string): Promise<Outcome> {
+  try {
+    const { rows, fields } = await postgres.query<Cell[]>({ text, rowMode: 'array' })
+    return rows.map((row) =>
+      row.map((cell, at) => cellText(cell !== null && fields[at]?.dataTypeID === NUMERIC_OID ? Number(cell) : cell)),
+    )
+  } catch (error) {
+    // Class 22 is "data exception". Any other error is a fault of the generator.
+    if (error instanceof DatabaseError && error.code?.startsWith('22') === true) return 'error'
+    throw new Error(text, { cause: error })
+  }
+}
+
+async function outcome(run: () => Promise<readonly (readonly Cell[])[]>): Promise<Outcome> {
+  try {
+    return (await run()).map((row) => row.map(cellText))
+  } catch (error) {
+    if (DATA_ERROR.test((error as Error).message)) return 'error'
+    throw error
+  }
+}
+
+function runInProcess(db: DatabaseSync, sql: string): readonly (readonly Cell[])[] {
+  const statement = db.prepare(rewritten(sql, new Set()).sql)
+  statement.setReadBigInts(true)
+  return statement.all().map((row) => Object.values(row))
+}
+
+it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails where it fails', async () => {
+  await using server = await startServer('postgres')
+  await using cluster = await createTestCluster({ nodes: 1 })
+  await using stack = new AsyncDisposableStack()
+  const postgres = stack.adopt(new Client({ connectionString: server.settings['URL'] }), (client) => client.end())
+  await postgres.connect()
+  const db = stack.use(new DatabaseSync(':memory:'))
+  addFunctions(db, () => {})
+
+  for (let round = 0; round < 5 * inject('depth'); round++) {
+    const generator = new QueryGenerator(new SeededRandom(`queries ${SEED} ${round}`))
+    const table = `t${round}`
+    const values = Array.from({ length: 8 }, () => generator.record())
+    await cluster.client.admin.createTopic({ name: table, partitions: 1 })
+    await cluster.send(
+      table,
+      values.map((value) => ({ value })),
+    )
+    await postgres.query(`create table ${table} ("offset" integer, value json)`)
+    db.exec(`create table ${table} (offset integer, value text)`)
+    for (const [offset, value] of values.entries()) {
+      await postgres.query(`insert into ${table} values ($1, $2)`, [offset, value])
+      db.prepare(`insert into ${table} values (?, ?)`).run(offset, value && withLongNumbersMarked(value))
+    }
+    let withRows = 0
+    for (let at = 0; at < QUERIES_PER_TABLE; at++) {
+      const query = generator.query(table)
+      const expected = await judge(postgres, query.postgres)
+      // A query of the topic starts a process, so most go to the engine's rules directly.
+      const actual = await outcome(async () =>
+        at < 2
+          ? (await runQuery(cluster.client, query.ours, { decode: new RecordDecoder() })).rows
+          : runInProcess(db, query.ours),
+      )
+      // SQL leaves open which operands of `and` and `or` are evaluated.
+      if ([actual, expected].includes('error') && / (?:and|or) /.test(query.ours)) continue
+      expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
+      if (actual !== 'error') withRows++
+    }
+    expect(withRows).toBeGreaterThan(QUERIES_PER_TABLE / 2)
+  }
+})
