@@ -105,7 +105,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     const third = await site.cluster({ registry: true, properties: secured })
     await site.report(third)
     expect(await stateOf(third)).toEqual(before)
-    expect([await register(third, 'two', 'long'), await register(third, 'three', 'string')]).toEqual([2, 3])
+    expect([await register(third, 'two', 'long'), await register(third, 'three', 'string')]).toEqual([2, 2_000_003])
     await upload(third, 'orders', ['c'])
     expect(await valuesOf(third, 'orders')).toEqual(['a', 'b', 'c'])
     expect((await third.client.admin.producers('orders', 0))[0]?.producerId).toBeGreaterThan(2e9)

@@ -135,7 +135,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await expect.poll(() => valuesOf(second, 'copy'), PATIENT).toEqual(upTo(2))
   })
 
-  it('a running registry has the schemas of the point, and accepts the lost ones again', async () => {
+  it('a running registry has the schemas of the point, and does not issue the lost IDs again', async () => {
     const { cluster, backUp, loseAndRestore } = await openSite({ registry: true })
     const subjects = async (): Promise<unknown> => (await fetch(`${cluster.registry}/subjects`)).json()
     await register(cluster, 'kept', 'int')
@@ -143,6 +143,6 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await register(cluster, 'lost', 'long')
     await loseAndRestore()
     await expect.poll(subjects, PATIENT).toEqual(['kept'])
-    expect([await register(cluster, 'lost', 'long'), await register(cluster, 'kept', 'int')]).toEqual([2, 1])
+    expect([await register(cluster, 'lost', 'long'), await register(cluster, 'kept', 'int')]).toEqual([1_000_002, 1])
   })
 })

@@ -123,27 +123,30 @@ function decided(place: Place, request: Registration, given: SchemaContent): Dec
   const { context } = parseSubject(subject)
   const version = versionFor(schemas, request)
   const content = { ...given, metadata: withVersion(given.metadata, version) }
-  const schema = storedSchema(context, idFor(place.state, context, { id: request.id, content }), content)
+  const assigned = assignId(place.state, context, { id: request.id, content })
+  const schema = storedSchema(context, assigned.answer, content)
   const answer = { subject, version, deleted: false, schema }
   const replaced = schemas.version(subject, version)
   checkReplaceable(schemas, answer)
   const record = schemaRecord(answer)
   checkRoom(place, request, record)
   const ids = replaced === null ? [] : [highestIdsRecord(schemas)]
-  return { records: [...contextRecords(place.state, context), record, ...ids], answer }
+  return { records: [...contextRecords(place.state, context), record, ...ids, ...assigned.records], answer }
 }
 
 /** In a context the same content has the same id, and an id has the same content until all its versions are deleted permanently. */
-function idFor(
-  { schemas }: RegistryState,
+function assignId(
+  { schemas, restoreGaps }: RegistryState,
   context: string,
   { id: chosen, content }: { readonly id: number | null; readonly content: SchemaContent },
-): number {
+): Decision<number> {
   const identity = identityOf(content)
-  const id = chosen ?? schemas.sameAs(context, identity)?.id ?? schemas.highestId(context) + 1
+  const given = chosen ?? schemas.sameAs(context, identity)?.id
+  const { gap, records } = restoreGaps.next(context)
+  const id = given ?? schemas.highestId(context) + gap + 1
   if (id > HIGHEST_ID) throw refusals.notPermitted(`Context '${context}' has no ids left.`)
   const known = schemas.byIdIn(context, id)
-  if (known === null || known.identity === identity) return id
+  if (known === null || known.identity === identity) return { records: given === undefined ? records : [], answer: id }
   throw refusals.notPermitted(
     `The id ${id} of context '${context}' already belongs to another schema. Import into another context, or delete all versions with this id permanently first.`,
   )

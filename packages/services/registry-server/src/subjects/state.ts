@@ -3,6 +3,7 @@ import type { LoggedRecord, NewRecord } from '../topic/registry-log.ts'
 import { encodeKey, type SchemaKey } from '../topic/schema-key.ts'
 import { type Config, type Mode, storedConfig, storedMode } from './config.ts'
 import { parseSubject, plainSubject } from './names.ts'
+import { RestoreGaps } from './restore-gaps.ts'
 import { SchemaIndex } from './schema-index.ts'
 import { checkedReferences, type SchemaContent, type Version } from './stored-schema.ts'
 
@@ -20,6 +21,7 @@ const MAX_BROKEN = 1000
 /** The state that results from the records of `_schemas`. Only these records change it. */
 export class RegistryState {
   readonly schemas = new SchemaIndex()
+  readonly restoreGaps = new RestoreGaps()
   /** By subject or context. The empty name stands for the default context. */
   readonly configs = new Map<string, Config>()
   readonly modes = new Map<string, Mode>()
@@ -53,6 +55,7 @@ export class RegistryState {
   readonly restart = (): void => {
     this.restarts++
     this.schemas.clear()
+    this.restoreGaps.clear()
     for (const known of [this.configs, this.modes, this.namedContexts, this.recordedIds, this.otherKeys]) known.clear()
     this.broken.length = 0
   }
@@ -127,6 +130,7 @@ export class RegistryState {
       case 'CONTEXT':
         return this.useContext(key.context, value !== null)
       case 'NOOP':
+        if (key.restores === true) return this.restoreGaps.apply(value)
         return this.useIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
     }
   }

@@ -54,11 +54,13 @@ export type Preview = (records: readonly NewRecord[], offset: number) => (() => 
 /**
  * `apply` gets every record in order, also those of other instances; `broken` those that can't be read. `restarted` is called if the topic was recreated or
  * has lost applied records, and if tombstones may have been missed: the state is reset, and all records that exist now are
- * replayed. Without this function all calls fail from then on. Without `preview` each change is written on its own.
+ * replayed. Without this function all calls fail from then on. Without `preview` each change is written on its own. `opened` gets the topic's
+ * `restoreCount` before its records.
  */
 export type OpenRegistryLog = (
   apply: (record: LoggedRecord) => void,
   broken: BrokenListener,
   restarted?: () => void,
   preview?: Preview,
+  opened?: (restores: number) => void,
 ) => Promise<RegistryLog>

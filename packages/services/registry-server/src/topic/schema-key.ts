@@ -3,7 +3,7 @@ export type SchemaKey =
   | { readonly keytype: 'SCHEMA'; readonly subject: string; readonly version: number; readonly magic: 1 }
   | { readonly keytype: SubjectKeyType; readonly subject: string | null; readonly magic: 0 }
   | { readonly keytype: 'CONTEXT'; readonly tenant: string; readonly context: string; readonly magic: 0 }
-  | { readonly keytype: 'NOOP'; readonly context?: string; readonly magic: 0 }
+  | { readonly keytype: 'NOOP'; readonly context?: string; readonly restores?: true; readonly magic: 0 }
 
 type SubjectKeyType = 'CONFIG' | 'MODE' | 'DELETE_SUBJECT' | 'CLEAR_SUBJECT'
 
@@ -16,7 +16,8 @@ export function encodeKey(key: SchemaKey): Uint8Array {
 
 /** Accepts the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
 export function decodeKey(bytes: Uint8Array): SchemaKey {
-  const { keytype, subject = null, version, tenant = 'default', context } = membersOf(bytes)
+  const { keytype, subject = null, version, tenant = 'default', context, restores } = membersOf(bytes)
+  if (keytype === 'NOOP' && restores === true) return { keytype, restores, magic: 0 }
   if (keytype === 'NOOP') return { keytype, ...(typeof context === 'string' && { context }), magic: 0 }
   if (keytype === 'SCHEMA') {
     if (typeof subject !== 'string' || !Number.isSafeInteger(version))

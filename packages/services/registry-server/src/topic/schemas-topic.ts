@@ -10,6 +10,7 @@ export interface LogEnd {
 
 export interface OpenedTopic {
   readonly topicId: string
+  readonly restores: number
   readonly deleteRetentionMs: number
 }
 
@@ -38,7 +39,7 @@ export class SchemasTopic {
     const { partitions } = topic
     if (partitions.length !== 1) throw this.unusable(`has ${partitions.length} partitions instead of one`, OTHER_TOPIC)
     const { policy, deleteRetentionMs } = await this.settings(limits)
-    if (policy === 'compact') return { topicId: logId(topic), deleteRetentionMs }
+    if (policy === 'compact') return { topicId: logId(topic), restores: restoreCount(topic), deleteRetentionMs }
     const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }

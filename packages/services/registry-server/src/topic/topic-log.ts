@@ -28,8 +28,10 @@ const MAX_WAITS = 5
 
 /** The log of a registry in a topic of the cluster. */
 export function topicLog(options: TopicLogOptions): OpenRegistryLog {
-  return async (apply, broken, restarted = () => refuseOther(options.topic), preview = () => null) => {
-    const log = new TopicLog(options, { apply, broken, restarted }, preview)
+  return async (...listener) => {
+    const [apply, broken, restarted = () => refuseOther(options.topic), preview = () => null, opened = () => {}] =
+      listener
+    const log = new TopicLog(options, { apply, broken, restarted, opened }, preview)
     await log.open()
     return log
   }
@@ -63,6 +65,7 @@ class TopicLog implements RegistryLog {
       log,
       topic: new SchemasTopic(topic, client.admin, transactionalId),
       listener: {
+        opened: listener.opened,
         apply: (record) => {
           this.writer.applied(record.offset)
           listener.apply(record)

@@ -12,6 +12,7 @@ export interface ReaderListener {
   readonly broken: BrokenListener
   /** Throws if the state can't be reset. */
   readonly restarted: (cause: RestartCause) => void
+  readonly opened: (restores: number) => void
 }
 
 /** `replaced`: the applied records are no longer those of the log. `compacted`: tombstones may have been removed before they were applied. */
@@ -194,7 +195,7 @@ export class TopicReader {
     const limits = { signal: this.closing.signal }
     // A topic that was deleted while the registry runs is not replaced by an empty one: schema ids would be reused.
     if (this.topicId === null) await topic.create(limits)
-    const { topicId, deleteRetentionMs } = await topic.open(limits)
+    const { topicId, restores, deleteRetentionMs } = await topic.open(limits)
     const cause = this.topicId !== null && this.topicId !== topicId ? 'replaced' : this.restartCause
     if (cause !== null) {
       listener.restarted(cause)
@@ -203,6 +204,7 @@ export class TopicReader {
       this.consumer = null
       this.hasReachedEnd = false
     }
+    listener.opened(restores)
     this.absence.retentionMs = deleteRetentionMs
     if (this.next === 0) this.absence.rewound()
     this.restartCause = null
