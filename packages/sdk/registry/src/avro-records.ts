@@ -1,7 +1,6 @@
 // Replacements for avsc's record methods, which put unquoted names into code and validate every default first, and so reject schemas that registries accept.
-import type { AvroField } from '@millrace/schema-model'
+import { type AvroField, defaultBytes } from '@millrace/schema-model'
 import type { Type } from 'avsc'
-import { defaultBytes } from './avro-defaults.ts'
 import { rememberFailure, resolverOf, type ResolverOptions } from './avro-resolvers.ts'
 
 type Fields = Readonly<Record<string, unknown>>

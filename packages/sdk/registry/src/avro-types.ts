@@ -1,7 +1,6 @@
 import { decimal } from '@millrace/base'
-import { type KnownTypes, parseType, readAvro } from '@millrace/schema-model'
+import { type KnownTypes, parseType, readAvro, writeLong } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
-import { writeLong } from './avro-bytes.ts'
 import { AvroCompiler } from './avro-compiler.ts'
 import type { InnerType } from './avro-records.ts'
 import { resolverOf, type ResolverOptions } from './avro-resolvers.ts'

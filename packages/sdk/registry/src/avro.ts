@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import type { Type } from 'avsc'
-import { isBytes, withoutLength, withOptionalLength } from './avro-bytes.ts'
+import { decodingWithoutLength, encodingWithoutLength, isBytes } from './avro-bytes.ts'
 import { resolverOf } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
 import { reason, SchemaError } from './errors.ts'
@@ -31,12 +31,12 @@ export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): Sch
     encoder: (schema, id) => {
       const type = compileAvro(types, schema)
       const encode = encoder<T>(type, id)
-      return isBytes(type) && !bytesWithLength ? withoutLength(encode) : encode
+      return isBytes(type) && !bytesWithLength ? encodingWithoutLength(encode) : encode
     },
     decoder: (writer, reader) => {
       const type = compileAvro(types, writer)
       const decode = decoder<T>(type, reader === null ? null : compileAvro(types, reader))
-      return isBytes(type) && !bytesWithLength ? withOptionalLength(decode, type) : decode
+      return isBytes(type) && !bytesWithLength ? decodingWithoutLength(decode, type) : decode
     },
   }
 }

@@ -18,12 +18,11 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
     import('ajv/dist/2020.js'),
     import('ajv-formats'),
   ])
-  const compile = (schema: Schema, { strictNumbers = false } = {}): ValidateFunction => {
+  const compile = (schema: Schema): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
     const ajv: Ajv = new Dialect({
       strict: false,
-      strictNumbers,
       logger: false,
       validateSchema: false,
       code: { regExp },
@@ -52,8 +51,7 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
   }
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
-    // NaN and the infinities are written as null, so they must not pass for numbers.
-    encoder: (schema, id) => encoder(compile(schema, { strictNumbers: true }), id),
+    encoder: (schema, id) => encoder(compile(schema), id),
     decoder: (writer, reader) => {
       try {
         return decoder(compile(reader ?? writer))
@@ -118,9 +116,8 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
     const plain = stringifyExactly(value)
     const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
-    // A value such as a Date or a Map is valid only in its serialized form.
-    if ((text !== plain || !validate(value)) && !validate(JSON.parse(text)))
-      throw mismatch('the value does not match its', validate)
+    // Consumers validate the text, which getters, `toJSON`, dates and maps make different from the value.
+    if (!validate(JSON.parse(text))) throw mismatch('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)

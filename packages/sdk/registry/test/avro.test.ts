@@ -98,20 +98,22 @@ test('bytes follow the schema id directly, as in the serializers of Confluent', 
   }
 })
 
-test('bytes that an earlier release wrote with their length are read without it where they are long, else as the option says', async () => {
+test('only the option says whether bytes begin with their length', async () => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const earlier = registry.avro({ schema: BYTES, bytesWithLength: true })
   for (const length of [64, 5_000, 70_000]) {
     const value = Buffer.alloc(length, 'order ')
-    expect(await decode(registry.avro(), await encode(earlier, value))).toStrictEqual(value)
+    const written = Buffer.from(await encode(earlier, value))
+    expect(await decode(earlier, written)).toStrictEqual(value)
+    expect(await decode(registry.avro(), written)).toStrictEqual(written.subarray(5))
   }
   const short = await encode(earlier, Buffer.from('hello'))
   expect(Buffer.from(short).toString('latin1', 5)).toBe('\nhello')
   expect(await decode(earlier, short)).toStrictEqual(Buffer.from('hello'))
 })
 
-test('a decimal has no length either, and one with more digits than its schema allows is that of an earlier release', async () => {
+test('a decimal has no length either, and one of an earlier release needs the option', async () => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const schema = { type: 'bytes', logicalType: 'decimal', precision: 4, scale: 2 } as const
@@ -119,7 +121,9 @@ test('a decimal has no length either, and one with more digits than its schema a
   expect(Buffer.from(await encode(price, '12.50')).toString('hex', 5)).toBe('04e2')
   expect(await decode(price, await encode(price, '-12.50'))).toBe('-12.50')
   const earlier = registry.avro<string>({ schema, bytesWithLength: true })
-  expect(await decode(price, await encode(earlier, '12.50'))).toBe('12.50')
+  const written = await encode(earlier, '12.50')
+  expect(await decode(earlier, written)).toBe('12.50')
+  await expect(decode(price, written)).rejects.toThrow('seems to begin with its length')
 })
 
 test('a record larger than the buffer of the encoder is written whole', async () => {

@@ -136,3 +136,10 @@ test.each(['http://example.com/order.json', 'note.json'])(
     await expect(encode(format, { count: 'a' })).rejects.toThrow('count must be integer')
   },
 )
+
+test('the JSON that is written is validated, not the object', async () => {
+  await using server = await FakeRegistry.start()
+  const format = schemaRegistry({ url: server.url }).json<object>({ schema: { type: 'object', required: ['id'] } })
+  for (const value of [Object.create({ id: 7 }) as object, { id: 7, toJSON: () => ({}) }])
+    await expect(encode(format, value)).rejects.toThrow("must have required property 'id'")
+})

@@ -1,3 +1,4 @@
+export { defaultBytes, hasValidDefault, writeLong } from './avro/defaults.ts'
 export { parseType } from './avro/parse.ts'
 export type { KnownTypes } from './avro/parse.ts'
 export { readAvro } from './avro/read.ts'

@@ -18,16 +18,27 @@ import {
   SchemaIds,
 } from './registry-link.ts'
 
-export const AVRO_CONFIG = REGISTRY_CONFIG
+export const AVRO_CONFIG = {
+  ...REGISTRY_CONFIG,
+  'bytes.with.length': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'A value whose whole schema is bytes begins with its length, as earlier releases wrote it.',
+  },
+} as const
 
 /** Avro as Confluent's `AvroConverter` writes it, with the schemas in a schema registry. */
-export function avroConverter(config: RegistrySettings, part: ConvertedKey): Converter {
+export function avroConverter(
+  config: RegistrySettings & { readonly 'bytes.with.length': boolean },
+  part: ConvertedKey,
+): Converter {
   const ids = new SchemaIds(config, part)
   const { registry } = ids
   const register = config['auto.register.schemas']
   const rule = { nullIsDefault: !config['ignore.default.for.nullables'] }
   const formats = new Prepared<Schema, Format<unknown>>()
-  const reading: Format<unknown> = registry.avro({ dates: false })
+  const options = { dates: false, bytesWithLength: config['bytes.with.length'] } as const
+  const reading: Format<unknown> = registry.avro(options)
   const schemas = new Map<SchemaKey, Schema>()
   const schemaOf = async (id: SchemaKey): Promise<Schema> => {
     const schema = schemas.get(id) ?? (await schemaWithId(registry, id))
@@ -39,9 +50,9 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
     const chosen = await ids.chosen(ids.subject(topic, recordNameOf(avro)))
     // The registry client takes a string for the text of a schema, but the name of a primitive type is a JSON string.
     const own = typeof avro === 'string' ? JSON.stringify(avro) : (avro as object)
-    if (chosen === null) return registry.avro({ schema: own, register, dates: false })
+    if (chosen === null) return registry.avro({ schema: own, register, ...options })
     checkFields(schema, await schemaOf(chosen.id), avroFieldNames)
-    return registry.avro({ id: chosen.id, dates: false })
+    return registry.avro({ id: chosen.id, ...options })
   }
   return {
     async encode(topic, data) {

@@ -49,6 +49,12 @@ describe('AvroConverter', () => {
     expect(value).toStrictEqual({ größe: 7, day: 'a' })
   })
 
+  it('reads the bytes of an earlier release with bytes.with.length', async () => {
+    const config = validConfig(AVRO_CONFIG, { 'schema.registry.url': url, 'bytes.with.length': 'true' })
+    const written = Buffer.of(0, 0, 0, 0, registered.push('"bytes"'), 4, 7, 8)
+    expect((await avroConverter(config, 'value').decode('t', written)).value).toEqual(Buffer.of(7, 8))
+  })
+
   it.each(cases)('reads what it has written: $name', async ({ with: whole }) => {
     const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
     const data = json.decode('t', Buffer.from(whole ?? ''))

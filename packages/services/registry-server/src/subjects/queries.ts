@@ -59,13 +59,14 @@ export function versionOf(
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
   const own = schemas.byIdIn(context, id, subject)
-  if (own !== null) return own
+  if (own !== null && schemas.usesOf(own).some((version) => version.subject === subject)) return own
   const others = context === DEFAULT_CONTEXT && name !== '' ? schemas.contextNames : []
   for (const other of others) {
     const wanted = writeSubject({ context: other, name })
     const schema = schemas.byIdIn(other, id, wanted)
     if (schema !== null && schemas.usesOf(schema).some((version) => version.subject === wanted)) return schema
   }
+  if (own !== null) return own
   const record = broken.find((one) => one.id === id && parseSubject(one.subject ?? '').context === context)
   throw record === undefined ? refusals.noSchema(id) : refusals.brokenSchema(id, record)
 }

@@ -69,3 +69,17 @@ test('a client that lives long reads a reference that was deleted and registered
       for (const permanent of [false, true]) await registry.admin.deleteSubject(subject, { permanent })
   }
 })
+
+test('a new field is compatible exactly if a reader can use its default', async () => {
+  await using server = await TestRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const order = (...fields: readonly object[]): object => ({ type: 'record', name: 'Order', fields })
+  const old = await encode(registry.avro<object>({ schema: order() }), {})
+  for (const type of ['string', 'int', ['null', 'string'], { type: 'array', items: 'int' }, 'Order'])
+    for (const value of [null, '0', 0, 2 ** 31, [1], ['1'], {}]) {
+      const schema = order({ name: 'added', type, default: value })
+      const { compatible } = await registry.admin.checkCompatibility('orders-value', { schema })
+      const read = await decode(registry.avro<object>({ schema }), old).catch(() => null)
+      expect(compatible, `schema ${JSON.stringify(schema)}`).toBe(read !== null)
+    }
+})

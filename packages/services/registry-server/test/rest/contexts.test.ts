@@ -117,3 +117,11 @@ test('a context that comes again does not give its ids a second time, also after
   expect(await restarted.register(':.test:a', record('B', 'x'))).toBe(2)
   expect(await restarted.register(':.other:a', record('B', 'x'))).toBe(1)
 })
+
+test('the context that has the subject wins over another schema with its id in the default context', async () => {
+  await using registry = await TestRegistry.start()
+  await registry.register(':.eu:orders', '"long"')
+  await registry.register('users', '"string"')
+  expect(await registry.call('GET /schemas/ids/1?subject=orders')).toMatchObject({ schema: '"long"' })
+  expect(await registry.call('GET /schemas/ids/1?subject=other')).toMatchObject({ schema: '"string"' })
+})

@@ -4,6 +4,7 @@ import {
   type EnumType,
   type FixedType,
   fullName,
+  hasValidDefault,
   isNamed,
   type RecordType,
   type UnionType,
@@ -81,9 +82,8 @@ function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer:
   const found = reader.fields.map((field, index) => {
     const at = `${path}/fields/${index}`
     const source = sources[index]
-    return source === undefined
-      ? missingField(field, reader, at)
-      : types.problems(field.type, source.type, `${at}/type`)
+    if (source !== undefined) return types.problems(field.type, source.type, `${at}/type`)
+    return hasValidDefault(field, () => types.step()) ? NONE : missingField(field, reader, at)
   })
   return joined(compareNames(reader, writer, path), ...found)
 }
@@ -97,8 +97,8 @@ export function sourcesOf(reader: RecordType, writer: RecordType): readonly (Fie
 }
 
 function missingField(field: Field, record: RecordType, path: string): Problems {
-  if (field.default !== undefined) return NONE
-  const what = `the reader's field ${field.name} of ${fullName(record)} has no default value and is missing in the writer's schema`
+  const lack = field.default === undefined ? 'no default value' : 'a default value that does not match its type'
+  const what = `the reader's field ${field.name} of ${fullName(record)} has ${lack} and is missing in the writer's schema`
   return [problem('READER_FIELD_MISSING_DEFAULT_VALUE', path, what)]
 }
 

@@ -1,5 +1,6 @@
-import { type AvroField, type AvroType, integerOf } from '@millrace/schema-model'
-import { writeLong } from './avro-bytes.ts'
+// The one rule for whether a default is valid. Readers and the compatibility check both use it.
+import { integerOf } from '../json-text.ts'
+import type { AvroType, Field as AvroField } from './types.ts'
 
 /** The default of a record uses those of its fields, so a small schema can describe a huge one. */
 const MAX_STEPS = 100_000
@@ -13,13 +14,30 @@ export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Bu
   return new DefaultWriter(floatsAs).defaultOf(field)
 }
 
+/** Whether a reader can fill the field when the writer lacks it. `onStep` is called for each value, and may throw to limit the work. */
+export function hasValidDefault(field: AvroField, onStep?: () => void): boolean {
+  return new DefaultWriter('float', onStep).defaultOf(field) !== null
+}
+
+/** Encodes a number or a length as Avro does. */
+export function writeLong(value: number | bigint): Buffer {
+  const bytes: number[] = []
+  const long = BigInt(value)
+  let rest = BigInt.asUintN(64, (long << 1n) ^ (long >> 63n))
+  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80)
+  bytes.push(Number(rest))
+  return Buffer.from(bytes)
+}
+
 class DefaultWriter {
   /** The fields whose defaults are being written. One that depends on itself would recurse forever. */
   private readonly open = new Set<AvroField>()
   private readonly floatsAs: 'float' | 'double'
+  private readonly onStep: (() => void) | undefined
   private steps = 0
 
-  constructor(floatsAs: 'float' | 'double') {
+  constructor(floatsAs: 'float' | 'double', onStep?: () => void) {
+    this.onStep = onStep
     this.floatsAs = floatsAs
   }
 
@@ -32,6 +50,7 @@ class DefaultWriter {
   }
 
   private bytes(type: AvroType, json: unknown): Buffer | null {
+    this.onStep?.()
     if (++this.steps > MAX_STEPS) return null
     if (type.type === 'float') return floating(json, this.floatsAs)
     if (type.type === 'union') return this.branch(type.branches, json)
