@@ -13,7 +13,7 @@ import { MAYBE_WRITTEN, type PartitionResponse, type SentBatch, WRONG_SEQUENCE }
 export interface FailureParts {
   readonly cluster: Cluster
   readonly refresher: MetadataRefresher
-  /** Whether a batch can get new sequence numbers, which it cannot in a transaction. */
+  /** Whether a batch can get the sequence numbers of a new epoch, which it cannot in a transaction. */
   readonly canRenumber: boolean
   /** Counts a batch that was made from another one. */
   readonly begin: (batch: ProducerBatch) => void
@@ -85,7 +85,8 @@ export class FailedBatches {
 
   /** Replaces a batch that is too large for the broker by two halves, and makes later ones smaller. */
   private splitBatch({ queue, batch }: SentBatch): void {
-    queue.abandonNumbers(batch)
+    // A new epoch would fail a transaction, although all its records may fit.
+    if (this.parts.canRenumber || !queue.reclaimNumbers(batch)) queue.abandonNumbers(batch)
     const indices = Array.from({ length: batch.count }, (_, at) => at)
     const half = Math.ceil(batch.count / 2)
     queue.reduceLimit(batch.size)

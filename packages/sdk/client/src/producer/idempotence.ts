@@ -127,7 +127,7 @@ export class PartitionSequence {
     return { producerId, producerEpoch, baseSequence, transactional: this.ids.transactionalId !== null }
   }
 
-  /** Reclaims the numbers of the batch that was sent last, if it was not written and will not be sent again. */
+  /** Reclaims these numbers and all later ones, if no batch was written with them or will be sent with them again. */
   giveBack({ producerId, producerEpoch, baseSequence }: BatchNumbers): void {
     if (producerId === this.producerId && producerEpoch === this.epoch) this.next = baseSequence
   }

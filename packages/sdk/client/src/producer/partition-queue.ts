@@ -217,6 +217,17 @@ export class PartitionQueue {
   }
 
   /**
+   * Frees the sequence numbers of a rejected batch and of all later ones, within the same epoch. Nothing may be in flight. Returns false, and has no
+   * effect, if one of these batches may have been written.
+   */
+  reclaimNumbers({ numbers, maybeWritten }: ProducerBatch): boolean {
+    if (numbers === null || maybeWritten || this.batches.some((later) => later.maybeWritten)) return false
+    this.sequence?.giveBack(numbers)
+    this.renumber()
+    return true
+  }
+
+  /**
    * Removes the sequence numbers of the waiting batches, so that they get new ones: all, or from one on. Those before it may be written, and the broker
    * detects their duplicates only by the old numbers.
    */

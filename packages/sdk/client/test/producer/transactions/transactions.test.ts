@@ -11,7 +11,7 @@ import {
   type ProduceRequest,
   TxnOffsetCommitApi,
 } from '@millrace/protocol'
-import { isTransactional, producerEpoch } from '@millrace/records'
+import { baseSequence, isTransactional, producerEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import type { Producer } from '../../../src/index.ts'
 import { answerAll, produced } from '../../fake-answers.ts'
@@ -373,5 +373,59 @@ describe('a consumer that runs in transactions', () => {
     })
     expect(attempts['a']?.slice(0, 3)).toEqual([1, 2, 3])
     expect(attempts['b']?.slice(0, 3)).toEqual([1, 2, 3])
+  })
+})
+
+describe('a transaction with batches that are too large for the topic', () => {
+  const values = Array.from({ length: 60 }, (_, at) => `${at}`.padEnd(100))
+
+  /** Accepts batches of up to 500 bytes, in the order of their sequence numbers. */
+  async function withSizeLimit(): Promise<FakeCluster> {
+    const cluster = await coordinating(2)
+    const check = ({ request }: { readonly request: ProduceRequest }) => {
+      const batch = request.topicData[0]?.partitionData[0]?.records as Uint8Array
+      const isTooLarge = batch.length > 500
+      if (!isTooLarge && baseSequence(batch, 0) === cluster.values('t').length) return 'pass'
+      const code = isTooLarge ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+      return answerAll(request, (_, index) => produced(index, code))
+    }
+    cluster.script(ProduceApi, check, ALWAYS)
+    return cluster
+  }
+
+  it.each([
+    ['one batch is split repeatedly', 900_000],
+    ['later batches are in flight', 800],
+  ])('commits if %s', async (_, maxBatchBytes) => {
+    await using cluster = await withSizeLimit()
+    const producer = cluster.client().producer({ transactionalId: 'x', batchBytes: 800, maxBatchBytes })
+    await producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', value: 'first' })
+      await tx.sendAll(values.map((value) => ({ topic: 't', value })))
+    })
+    expect(cluster.values('t')).toEqual(['first', ...values])
+    expect(ends(cluster)).toEqual(['commit 0'])
+  })
+
+  it('fails with the error of the record that does not fit', async () => {
+    await using cluster = await withSizeLimit()
+    let sent: Promise<unknown>[] = []
+    const failed = patientProducer(cluster).transaction((tx) => {
+      sent = values.with(20, 'x'.repeat(500)).map((value) => tx.send({ topic: 't', value }))
+    })
+    await expect(failed).rejects.toMatchObject({ codeName: 'MESSAGE_TOO_LARGE', retriable: false })
+    await expect(sent[20]).rejects.toMatchObject({ codeName: 'MESSAGE_TOO_LARGE' })
+    expect(ends(cluster)).toEqual(['abort 0'])
+  })
+
+  it('aborts if an attempt without a response may have been written', async () => {
+    await using cluster = await coordinating(2)
+    cluster.script(ProduceApi, () => 'close')
+    cluster.script(ProduceApi, ({ request }) => answerAll(request, () => produced(0, ErrorCode.MESSAGE_TOO_LARGE)))
+    const failed = patientProducer(cluster).transaction((tx) =>
+      tx.sendAll(values.map((value) => ({ topic: 't', value }))),
+    )
+    await expect(failed).rejects.toMatchObject({ retriable: true })
+    expect(cluster.values('t')).toEqual([])
   })
 })
