@@ -18,7 +18,7 @@ import {
   addChaos,
 } from './command-line/nodes.ts'
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
-import { Program } from './command-line/program.ts'
+import { expandPaths, Program } from './command-line/program.ts'
 import { addDeadLetters } from './command-line/dead-letters.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
@@ -46,6 +46,7 @@ export function createProgram(): Command {
     .description('Event streaming platform: an ordered, replicated log that implements the Kafka protocol.')
     .version(VERSION)
     .exitOverride()
+    .hook('preAction', (_, command) => expandPaths(command))
     .configureOutput(commanderOutput())
   addServer(program)
   addDev(program)

@@ -1,5 +1,6 @@
 const NEWLINE = 0x0a
 const RETURN = 0x0d
+const CHUNK_BYTES = 64 * 1024
 /** Larger than any request that a broker accepts. */
 const MAX_LINE_BYTES = 100 * 1024 * 1024
 
@@ -13,10 +14,10 @@ export interface LineChunk {
 
 /**
  * Splits a stream into lines. Reads a chunk only when the caller asks for the next lines. The last line needs no newline. Lines end in LF or CR LF, unless
- * a carriage return belongs to the line (`keepsReturns`).
+ * a carriage return belongs to the line (`keepsReturns`). In text without any LF they end in CR.
  */
 export async function* inputLines(
-  input: AsyncIterable<Buffer>,
+  input: AsyncIterable<Buffer> | Iterable<Buffer>,
   { keepsReturns = false } = {},
 ): AsyncGenerator<LineChunk> {
   const open = new OpenLine(keepsReturns)
@@ -32,7 +33,16 @@ export async function* inputLines(
     if (lines.length > 0) yield { first, lines }
     first += lines.length
   }
-  if (open.bytes > 0) yield { first, lines: [open.end(Buffer.alloc(0))] }
+  if (open.bytes === 0) return
+  const last = open.end(Buffer.alloc(0))
+  if (first > 1 || keepsReturns || last === null || last.includes(0) || !last.includes(RETURN))
+    yield { first, lines: [last] }
+  else yield* inputLines(withNewlines(last))
+}
+
+function* withNewlines(text: Buffer): Generator<Buffer> {
+  for (let at = 0; at < text.length; at += CHUNK_BYTES)
+    yield Buffer.from(text.subarray(at, at + CHUNK_BYTES).map((byte) => (byte === RETURN ? NEWLINE : byte)))
 }
 
 /** The beginning of a line whose end has not been read yet. */

@@ -14,6 +14,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { exposedSecrets } from './secrets.ts'
 import { overridesIn } from './setting-units.ts'
+import { encodingWarning } from './text-encoding.ts'
 
 /** The sources of a node's settings that the user chooses; the third is the environment. */
 export interface SettingsOptions {
@@ -29,15 +30,19 @@ export interface NodeSettings extends ReadConfig {
 
 /** Reads the settings of a node. Precedence: flags, then environment variables, then the file. */
 export function nodeSettings({ config, override }: SettingsOptions): NodeSettings {
-  const file = config === undefined ? [] : inFile(config)
+  const file = config === undefined ? { settings: [], warning: null } : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
   const flags = overridesIn(override)
   // Problems are sorted by line, so line numbers continue across sources.
-  const all = [...withVariables(file, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
+  const all = [...withVariables(file.settings, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
   const read = readSettings(all, hostname())
   const advice = (key: string): string => `Put such settings in the file, or set the variable ${variableOf(key)}.`
   const exposed = exposedSecrets('--override', flags, advice)
-  return { ...read, warnings: [...read.warnings, ...(exposed === null ? [] : [exposed])], ignoredVariables: ignored }
+  return {
+    ...read,
+    warnings: [...read.warnings, ...[file.warning, exposed].filter((one) => one !== null)],
+    ignoredVariables: ignored,
+  }
 }
 
 /** The error for invalid settings. It lists all problems with their origins. */
@@ -48,11 +53,14 @@ export function invalidSettings({ problems }: Pick<ReadConfig, 'problems'>, conf
   })
 }
 
-function inFile(path: string): readonly Property[] {
+function inFile(path: string): { readonly settings: readonly Property[]; readonly warning: string | null } {
   try {
     const file = readFileSync(path)
     const settings = withUsedDirectories(parseProperties(file), file)
-    return settings.map((one) => ({ ...one, origin: `${path}:${one.line}` }))
+    return {
+      settings: settings.map((one) => ({ ...one, origin: `${path}:${one.line}` })),
+      warning: encodingWarning(path, file),
+    }
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
       cause: error,

@@ -3,22 +3,19 @@ import { terminalText } from '@millrace/base'
 import { commandProcess } from './command-process.ts'
 import { withOwnName } from './own-name.ts'
 
-/** A name in a sentence. Other programs get it as it is. */
+/** A name in a sentence or a table: one line without control characters. That holds in a pipe too, because `grep` and `head` print to a terminal. */
 export function shown(name: string): string {
-  const { stdout, stderr } = commandProcess()
-  return stdout.isTTY || stderr.isTTY ? terminalText(name) : name
+  return terminalText(name)
 }
 
 /** Prints lines on standard output. */
 export function print(text: string): void {
-  const { stdout } = commandProcess()
-  stdout.write(stdout.isTTY ? terminalText(text, '\n\t') : text)
+  commandProcess().stdout.write(terminalText(text, '\n\t'))
 }
 
 /** Prints lines on standard error. */
 export function printError(text: string): void {
-  const { stderr } = commandProcess()
-  stderr.write(stderr.isTTY ? terminalText(text, '\n\t') : text)
+  commandProcess().stderr.write(terminalText(text, '\n\t'))
 }
 
 /** Prints one value as a line of JSON. */
@@ -41,13 +38,13 @@ type Cell = string | number
  * each row is one line.
  */
 export function printTable(titles: readonly string[], rows: readonly (readonly Cell[])[]): void {
-  const cells = rows.map((row) => row.map((cell) => (typeof cell === 'string' ? cellText(cell) : cell)))
+  const cells = rows.map((row) => row.map((cell) => (typeof cell === 'string' ? shown(cell) : cell)))
   print(`${tableLines(titles, cells, terminalWidth()).join('\n')}\n`)
 }
 
-/** A text on standard output that a program may read. A terminal shows it in one line. */
-export function cellText(text: string): string {
-  return commandProcess().stdout.isTTY ? terminalText(text) : text
+/** Data on standard output, which files and programs get unchanged. A terminal gets only the control characters in `kept`. */
+export function exactText(text: string, kept = ''): string {
+  return commandProcess().stdout.isTTY ? terminalText(text, kept) : text
 }
 
 /** No limit for other programs. */
@@ -128,10 +125,7 @@ export function kafkaLines(
   columns: readonly Column[],
   rows: readonly (readonly (string | number | null)[])[],
 ): readonly string[] {
-  const texts = [
-    columns.map(({ title }) => title),
-    ...rows.map((row) => row.map((cell) => cellText(String(cell ?? '-')))),
-  ]
+  const texts = [columns.map(({ title }) => title), ...rows.map((row) => row.map((cell) => shown(String(cell ?? '-'))))]
   const widths = columns.map(({ width = 0, grows = false }, at) =>
     Math.max(width, ...(grows ? texts.map((row) => row[at]?.length ?? 0) : [])),
   )

@@ -24,3 +24,14 @@ export function unavailable(place: TopicPartition): MillraceError {
 export function partitionText({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
 }
+
+/** Tells a mistyped filter from an empty result. A user who may not describe the topic gets the empty result. */
+export async function requireTopic({ admin }: Client, topic: string): Promise<void> {
+  await admin.describeTopic(topic).catch((error: Error & { readonly codeName?: string }) => {
+    if (error.codeName === 'TOPIC_AUTHORIZATION_FAILED') return
+    if (error.codeName !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+    throw new MillraceError('REQUEST_REFUSED', `There is no topic ${topic}.`, {
+      fix: 'List the topics: millrace topic list.',
+    })
+  })
+}

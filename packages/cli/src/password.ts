@@ -1,4 +1,4 @@
-import { decodeText } from '@millrace/base'
+import { decodeText, textLines } from '@millrace/base'
 import { buffer } from 'node:stream/consumers'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
@@ -22,7 +22,7 @@ export async function newPassword(user: string, file: string | undefined): Promi
 }
 
 function firstLine(text: string): string {
-  return text.split(/\r?\n/, 1)[0] as string
+  return textLines(text)[0] as string
 }
 
 async function ask(user: string): Promise<string> {

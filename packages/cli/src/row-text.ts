@@ -1,5 +1,5 @@
 import { csvRows, jsonRows, type QueryRow, sqlText } from '@millrace/query'
-import { cellText, tableLines, terminalWidth } from './output.ts'
+import { exactText, shown, tableLines, terminalWidth } from './output.ts'
 
 export type RowFormat = 'table' | 'json' | 'csv'
 
@@ -19,15 +19,15 @@ export function rowPrinter(format: RowFormat): RowPrinter {
 }
 
 function csv(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
-  const cells = rows.map((row) => row.map((value) => (typeof value === 'string' ? cellText(value) : value)))
-  return csvRows(titles?.map(cellText) ?? null, cells)
+  const cells = rows.map((row) => row.map((value) => (typeof value === 'string' ? exactText(value) : value)))
+  return csvRows(titles?.map((title) => exactText(title)) ?? null, cells)
 }
 
 function table(columns: readonly string[], rows: readonly QueryRow[], isContinued: boolean): string {
   const cells = rows.map((row) =>
-    row.map((value) => (typeof value === 'number' ? value : cellText(sqlText(value).replaceAll(/[\r\n]+/g, ' ')))),
+    row.map((value) => (typeof value === 'number' ? value : shown(sqlText(value).replaceAll(/[\r\n]+/g, ' ')))),
   )
-  const titles = isContinued ? columns.map((name) => ' '.repeat(name.length)) : columns.map((name) => cellText(name))
+  const titles = isContinued ? columns.map((name) => ' '.repeat(name.length)) : columns.map((name) => shown(name))
   const lines = tableLines(titles, cells, terminalWidth())
   return `${(isContinued ? lines.slice(1) : lines).join('\n')}\n`
 }

@@ -2,11 +2,11 @@ import { parseProperties, type Property, settingValue } from '@millrace/base'
 import { UsageError } from './failure.ts'
 import { pairs } from './pairs.ts'
 
-/** `settingValue` for values that a user has typed. Throws `UsageError` for a duration that the setting cannot have, such as half an hour for `log.retention.hours`. */
+/** `settingValue` for values that a user has typed. Throws `UsageError` for an invalid duration or size. */
 export function plainValue(key: string, text: string): string {
   const value = settingValue(key, text)
   if (typeof value === 'string') return value
-  throw new UsageError(`${key}=${text} is not a whole number of ${value.unit}.`, 'Use a longer or a shorter duration.')
+  throw new UsageError(`${key}=${text} ${value.problem}.`, value.fix)
 }
 
 /** The settings of options such as `--override log.retention.ms=3d`, which are written as in a properties file. */

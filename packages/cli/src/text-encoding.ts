@@ -1,4 +1,4 @@
-import { countOf, decodeText, utf16Of } from '@millrace/base'
+import { countOf, decodeText, detectEncoding, utf16Of } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { TextDecoder } from 'node:util'
@@ -7,7 +7,25 @@ import { note } from './output.ts'
 
 /** Reads a text file as editors and spreadsheets save it; see `decodeText`. */
 export function readText(path: string): string {
-  return decodeText(readFileSync(path))
+  const bytes = readFileSync(path)
+  const warning = encodingWarning(path, bytes)
+  if (warning !== null) note(warning)
+  return decodeText(bytes)
+}
+
+/** Windows-1252 cannot be told from other legacy encodings, so the user must know that it was assumed. */
+export function encodingWarning(path: string, bytes: Uint8Array): string | null {
+  if (detectEncoding(bytes) !== 'windows-1252') return null
+  return `${path} is not in UTF-8 and is read as Windows-1252. If it has another encoding, save it as UTF-8.`
+}
+
+/** Reads a JSON file. Throws `UsageError` with `fix`. */
+export function readJson(path: string, fix: string): unknown {
+  try {
+    return JSON.parse(readText(path)) as unknown
+  } catch (error) {
+    throw new UsageError(`${path} cannot be read as JSON: ${(error as Error).message}`, fix)
+  }
 }
 
 const BYTE_ORDER_MARK = Buffer.from([0xef, 0xbb, 0xbf])

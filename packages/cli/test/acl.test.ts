@@ -28,7 +28,8 @@ describe('millrace acl', () => {
       /^RESOURCE +NAME .*\ncluster +kafka-cluster +User:\* +deny +alter +10\.0\.0\.1\ntopic +ord… +User:ann +allow +read +\*\n/,
     )
     expect((await acl('remove', ...rule)).stdout).toBe('2 ACLs were removed.\n')
-    expect((await acl('remove', ...rule)).stdout).toBe('No matching ACL was found.\n')
+    expect(await acl('remove', ...rule)).toMatchObject({ code: 1, stderr: expect.stringContaining('No matching ACL') })
+    expect(await acl('remove', ...rule, '--if-exists')).toMatchObject({ code: 0, stdout: '' })
     const none = ['list', '--user', 'ann']
     expect(await acl(...none)).toEqual({ code: 0, stdout: '', stderr: 'No ACLs were found.\n' })
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })

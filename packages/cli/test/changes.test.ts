@@ -27,6 +27,7 @@ describe('millrace changes', () => {
       { user: null, changes: [{ action: 'create' }] },
       { user: null, changes: [{ action: 'alter', settings: [{ name: 'retention.ms', from: null, to: '1000' }] }] },
     ])
+    expect((await changes('--topic', 'odrers')).stderr).toContain('There is no topic odrers.')
     expect(await changes('--user', 'alice')).toEqual({
       code: 0,
       stdout: '',

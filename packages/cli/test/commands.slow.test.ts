@@ -60,7 +60,11 @@ describe('millrace topic', () => {
     expect(described.stdout).toMatch(/^Topic people, id \S+\n {2}retention.ms=1000\nPARTITION +LEADER/)
     expect(described.stdout.trim().split('\n')).toHaveLength(5)
     const altered = await run(['topic', 'alter', 'people', '-p', '3', '--delete-config', 'retention.ms', ...at])
-    expect(altered).toMatchObject({ code: 0, stdout: 'Changed topic people.\n' })
+    expect(altered).toMatchObject({
+      code: 0,
+      stdout:
+        'Changed topic people.\n  retention.ms: was 1 s (1000), is now the default, 7 days\n  partitions: was 2, is now 3\n',
+    })
     expect((await cluster.client.admin.describeTopic('people')).partitions).toHaveLength(3)
     expect((await run(['topic', 'delete', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
   })
@@ -70,7 +74,7 @@ describe('millrace topic', () => {
     const alter = (...args: string[]) => run(['topic', 'alter', topic, '-p', '3', ...args, ...at])
     expect(await alter('--config', 'retention.ms=1000')).toEqual({
       code: 0,
-      stdout: `Changed topic ${topic}.\n`,
+      stdout: `Changed topic ${topic}.\n  retention.ms: was 7 days (604800000), is now 1 s (1000)\n`,
       stderr: '',
     })
     const [found] = jsonLines(await run(['topic', 'describe', topic, '--json', ...at]))

@@ -132,6 +132,19 @@ describe('millrace connector', () => {
     expect((await create({ ...config, topics: [['orders']] })).stderr).toContain('Use a comma-separated string')
   })
 
+  it('takes a properties file, and prints what an update changes without secrets', async () => {
+    const file = join(folder, 'sink.properties')
+    writeFileSync(
+      file,
+      '\uFEFF# A sink\r\nconnector.class=file-sink\r\ntopics=quiet\r\ndb.password=secret\r\n',
+      'utf16le',
+    )
+    expect(await connector('create', 'plain', '--config', file)).toMatchObject({ code: 0, stderr: '' })
+    const { stdout } = await connector('create', 'plain', '--config', file, '--set', 'topics=calm', '--set', 'pin=1234')
+    expect(stdout.split('\n').slice(1, -1)).toEqual(['  topics: was quiet, is now calm', '  pin: has a new value'])
+    await connector('delete', 'plain')
+  })
+
   it('says what is wrong with a configuration, and that no worker answers', async () => {
     expect(await connector('create', 'bad', '--set', 'connector.class=file-source')).toMatchObject({
       code: 1,

@@ -11,7 +11,7 @@ it.each(['msk-iam', 'event-hubs'] as const)(
     const config = ['--command-config', propertiesFile(cluster)]
     expect(await run(['produce', 'orders', ...config], input(['two\n']))).toMatchObject({ code: 0 })
     expect(await cluster.records('orders')).toHaveLength(2)
-    for (const command of ['topic list', 'topic describe orders', 'group list']) {
+    for (const command of ['topic list', 'topic describe orders', 'group list', 'cluster describe']) {
       const { code, stderr } = await run([...command.split(' '), ...config])
       expect({ command, code, stderr }).toMatchObject({ code: 0 })
     }

@@ -16,7 +16,7 @@ describe('millrace quota', () => {
   it('sets, lists and removes quotas', async () => {
     expect(await quota('list')).toEqual({ code: 0, stdout: '', stderr: 'There are no quotas.\n' })
     expect((await quota('set', '--user', 'alice', 'producer_byte_rate=10MB', 'request_percentage=50')).stdout).toBe(
-      'Set producer_byte_rate=10000000, request_percentage=50 for user alice.\n',
+      'Set producer_byte_rate=10000000, request_percentage=50 for user alice.\n  producer_byte_rate: was not set, is now 10 MB/s (10000000)\n  request_percentage: was not set, is now 50\n',
     )
     expect((await quota('set', '--user-defaults', '--client', 'app', 'consumer_byte_rate=5')).code).toBe(0)
     expect((await quota('list')).stdout).toMatch(
@@ -26,7 +26,7 @@ describe('millrace quota', () => {
       { user: 'alice', quotas: { producer_byte_rate: 10_000_000, request_percentage: 50 } },
     ])
     expect((await quota('remove', '--user', 'alice', 'request_percentage')).stdout).toBe(
-      'Removed request_percentage for user alice.\n',
+      'Removed request_percentage for user alice.\n  request_percentage: was 50, is now not set\n',
     )
     expect(jsonLines(await quota('remove', '--user', 'alice', '--json'))).toEqual([
       { user: 'alice', removed: ['producer_byte_rate'] },

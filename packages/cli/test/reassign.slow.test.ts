@@ -39,7 +39,11 @@ describe('millrace topic reassign', () => {
   it('moves partitions to the given brokers, and waits for the end', async () => {
     await cluster.client.admin.createTopic({ name: 'exact', partitions: 2, replicationFactor: 1 })
     const answer = await reassign('exact', '--partition', '0=3,1', '--partition', '1=2', '--wait')
-    expect(answer).toEqual({ code: 0, stdout: 'Moved exact-0 to 3, 1.\nMoved exact-1 to 2.\n', stderr: '' })
+    expect(answer).toEqual({
+      code: 0,
+      stdout: expect.stringMatching(/^Moved exact-0 to 3, 1\. It was on \d.*\nMoved exact-1 to 2\. It was on \d.*\n$/),
+      stderr: '',
+    })
     expect(await replicas('exact')).toEqual([[3, 1], [2]])
     expect(await reassign('exact')).toEqual({ code: 0, stdout: '', stderr: 'No reassignments are in progress.\n' })
   })
@@ -52,8 +56,8 @@ describe('millrace topic reassign', () => {
       { topic: 'spread', partition: 1, replicas: [2, 3], arrived: true },
       { topic: 'spread', partition: 2, replicas: [3, 1], arrived: true },
     ])
-    expect((await reassign('spread', '--brokers', '3,2', '--partition', '2', '--wait')).stdout).toBe(
-      'Moved spread-2 to 3, 2.\n',
+    expect((await reassign('spread', '--brokers', '3,2', '--partition', '2', '--wait')).stdout).toMatch(
+      /^Moved spread-2 to 3, 2\. It was on \d.*\n$/,
     )
     expect(await replicas('spread')).toEqual([
       [1, 2],
@@ -65,7 +69,7 @@ describe('millrace topic reassign', () => {
   it('lists moves in progress, and cancels them', async () => {
     await held('held')
     try {
-      expect((await reassign('held', '--partition', '0=1,2')).stdout).toBe('Moving held-0 to 1, 2.\n')
+      expect((await reassign('held', '--partition', '0=1,2')).stdout).toBe('Moving held-0 to 1, 2. It was on 1.\n')
       expect((await reassign()).stdout).toMatch(/^TOPIC +PARTITION +REPLICAS +ADDING +REMOVING\nheld +0 +1,2 +2 +-\n$/)
       expect(jsonLines(await reassign('held', '--json'))).toEqual([
         { topic: 'held', partition: 0, replicas: [1, 2], adding: [2], removing: [] },
@@ -80,19 +84,21 @@ describe('millrace topic reassign', () => {
 
   it.each([
     [['--brokers', '1'], 'No topic was given.'],
-    [['t', '--partition', '0'], null],
     [['t', '--partition', '0=1', '--cancel'], 'cannot be combined'],
     [['t', '--partition', '0=1,1'], 'lists a broker twice'],
     [['t', '--partition', '0=x'], '"x" is not a number'],
     [['t', '--brokers', '1;2'], '"1;2" is not a number'],
   ])('says what is wrong with %j', async (args, problem) => {
     const { code, stderr } = await reassign(...args)
-    expect(code).toBe(problem === null ? 0 : 2)
-    expect(stderr).toContain(problem ?? 'No reassignments are in progress.')
+    expect(code).toBe(2)
+    expect(stderr).toContain(problem)
   })
 
   it.each([
-    [['nothing', '--partition', '0=1'], /the topic or the partition does not exist/],
+    [['nothing', '--partition', '0=1'], /the topic does not exist/],
+    [['nothing', '--cancel'], /the topic does not exist/],
+    [['some', '--partition', '7'], /partition 7/],
+    [['some', '--brokers', '1,9'], /broker 9 is not registered/],
     [['some', '--partition', '7=1'], /partition 7: the topic or the partition does not exist/],
     [['some', '--partition', '0=9'], /broker 9 is not registered/],
     [['some', '--brokers', '1,2', '--partition', '9'], /partition 9/],
@@ -153,7 +159,9 @@ describe('millrace topic alter --replication-factor', () => {
     await admin.createTopic({ name: 'copies', partitions: 3, replicationFactor: 1 })
     const before = await replicas('copies')
     for (const factor of [3, 2]) {
-      expect(await alter('--replication-factor', String(factor))).toMatchObject({ stdout: 'Changed topic copies.\n' })
+      expect(await alter('--replication-factor', String(factor))).toMatchObject({
+        stdout: expect.stringMatching(`^Changed topic copies.\n  replication factor: was ., is now ${factor}\n$`),
+      })
       await moved('copies')
       const after = await replicas('copies')
       expect(after.map((each) => new Set(each).size)).toEqual([factor, factor, factor])

@@ -291,7 +291,11 @@ describe('schema delete', () => {
     expect(again.code).toBe(1)
     expect(again.stderr).toMatch(/already soft-deleted[^]*use --permanent/)
     expect((await schema('delete', 'old', '--permanent')).stdout).toBe('Deleted old permanently.\n')
-    expect(await schema('delete', 'old', '--permanent')).toMatchObject({ code: 0, stdout: 'There is no old.\n' })
+    expect((await schema('delete', 'old', '--permanent')).code).toBe(1)
+    expect(await schema('delete', 'old', '--permanent', '--if-exists')).toMatchObject({
+      code: 0,
+      stdout: 'There is no old.\n',
+    })
     expect((await schema('show', '--id', `${id}`)).code).toBe(1)
     await schema('register', at)
     expect(jsonLines(await schema('delete', 'old', '--permanent', '--json'))).toEqual([

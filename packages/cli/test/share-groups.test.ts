@@ -83,7 +83,7 @@ test('a setting of a group that does not exist is changed, shown and deleted', a
 test('a feature level is raised, and lowered only with --downgrade', async () => {
   expect(await words('cluster features share.version=2 --dry-run')).toContain('Nothing was changed.')
   expect(await words('cluster features')).toContain('share.version 1')
-  expect(await words('cluster features share.version=2')).toBe('Set share.version to 2.')
+  expect(await words('cluster features share.version=2')).toBe('Set share.version to 2. It was 1.')
   await expect
     .poll(async () => jsonLines(await millrace('cluster features --json')), PATIENT)
     .toContainEqual(expect.objectContaining({ feature: 'share.version', level: 2 }))

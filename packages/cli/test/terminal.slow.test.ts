@@ -56,15 +56,15 @@ describe('names and records of others', () => {
     expect(stdout + stderr).not.toMatch(/(?![\n\t])\p{Cc}|^all is well/mu)
   })
 
-  it('are unchanged for other programs, and in JSON', async () => {
+  it('are unchanged only in piped records and in JSON', async () => {
     expect((await millrace('consume', 'orders', '--count', '1')).stdout).toBe(`${NAME}\tx\n`)
-    expect((await millrace('transaction', 'list')).stdout).toContain(NAME)
+    expect((await millrace('transaction', 'list')).stdout).toContain(SHOWN)
     expect(jsonLines(await onTerminal(['transaction', 'list', '--json']))).toMatchObject([{ transactionalId: NAME }])
   })
 
-  it('are unchanged in a pipe whose command shows its errors on a terminal', async () => {
-    expect((await onTerminal(['group', 'list'], ['stderr'])).stdout).toBe(`${NAME}\n`)
-    expect((await onTerminal(['group', 'list', '--state'], ['stderr'])).stdout).toContain(NAME)
+  it('are escaped in a piped table', async () => {
+    expect((await onTerminal(['group', 'list'], ['stderr'])).stdout).toBe(`${SHOWN}\n`)
+    expect((await onTerminal(['group', 'list', '--state'], ['stderr'])).stdout).toContain(SHOWN)
   })
 
   it('can be copied from advice into a shell', async () => {

@@ -39,7 +39,7 @@ function addGroupConfig(group: Command): void {
       'setting to change, such as share.record.lock.duration.ms=1m; may be repeated',
       collect,
     )
-    .option('--delete-config <key>', 'setting to reset to its default; may be repeated', collect)
+    .option('--delete-config <key,...>', 'settings to reset to their defaults; may be repeated', collect)
     .action(async (name, options) => (await load()).alterGroup(name, options))
 }
 
@@ -177,6 +177,7 @@ export function addAcl(program: Command): void {
     .action(async (options) => (await load()).addAcls(options))
   forAcl(acl.command('remove'))
     .description('remove the ACLs that were added with the same options')
+    .option('--if-exists', 'do not fail if an ACL does not exist')
     .action(async (options) => (await load()).removeAcls(options))
 }
 

@@ -41,7 +41,10 @@ export function addConnector(program: Command): void {
     .action(async (options) => (await load()).listConnectors(options))
   withWorker(connector.command('create <name>'))
     .description('create a connector, or update its configuration')
-    .option('-c, --config <file>', 'JSON file with the configuration, or with a list of connectors as for millrace dev')
+    .option(
+      '-c, --config <file>',
+      'JSON or properties file with the configuration, or a JSON list of connectors as for millrace dev',
+    )
     .option('--set <key=value>', 'connector setting, such as connector.class=file-source; may be repeated', collect)
     .action(async (name, options) => (await load()).createConnector(name, options))
   withWorker(connector.command('status <name>'))

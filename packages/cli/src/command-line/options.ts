@@ -15,23 +15,26 @@ export function alias(
   })
 }
 
+/** NaN for `1.000`, which is one in some countries and a thousand in others. */
+function parseNumber(text: string): number {
+  return /^\s*(-?[1-9]\d{0,2}\.000\s*)?$/.test(text) ? Number.NaN : Number(text)
+}
+
 export function unsigned(text: string): number {
-  const value = Number(text)
-  if (!Number.isSafeInteger(value) || value < 0 || text.trim() === '')
-    throw new InvalidArgumentError('It must be a non-negative integer.')
+  const value = parseNumber(text)
+  if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('It must be a non-negative integer.')
   return value
 }
 
 export function positive(text: string): number {
-  const value = Number(text)
+  const value = parseNumber(text)
   if (!Number.isFinite(value) || value <= 0) throw new InvalidArgumentError('It must be a positive number.')
   return value
 }
 
 export function integer(text: string): number {
-  const value = Number(text)
-  if (!Number.isSafeInteger(value) || text.trim() === '')
-    throw new InvalidArgumentError('It must be an integer, such as 10 or -10.')
+  const value = parseNumber(text)
+  if (!Number.isSafeInteger(value)) throw new InvalidArgumentError('It must be an integer, such as 10 or -10.')
   return value
 }
 

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { Command, type OptionValueSource } from 'commander'
 import { printError } from '../output.ts'
 
@@ -25,4 +27,21 @@ export class Program extends Command {
     this.repeated.add(key)
     printError(`${option.long} was given more than once; the last value is used.\n`)
   }
+}
+
+/** Expands `~` in the files and directories that a command was given. Shells leave it after `--data=`, in quotes, and on Windows. */
+export function expandPaths(command: Command): void {
+  for (const option of command.options) {
+    const key = option.attributeName()
+    if (/<(file|directory)>/.test(option.flags) && key in command.opts())
+      command.opts()[key] = expandHome(command.getOptionValue(key))
+  }
+  for (const [at, argument] of command.registeredArguments.entries())
+    if (/^(files?|directory)$/.test(argument.name())) command.processedArgs[at] = expandHome(command.processedArgs[at])
+}
+
+/** A path that exists as it is written stays, because it may have the data of an earlier run. */
+function expandHome(path: unknown): unknown {
+  if (Array.isArray(path)) return path.map(expandHome)
+  return typeof path === 'string' && /^~([\\/]|$)/.test(path) && !existsSync(path) ? homedir() + path.slice(1) : path
 }

@@ -45,6 +45,7 @@ export function addSchema(program: Command): void {
     .description('soft-delete a subject; its records remain readable')
     .option('--version <number>', 'delete only this version', unsigned)
     .option('--permanent', 'delete permanently; its records can no longer be decoded')
+    .option('--if-exists', 'do not fail if the subject or version does not exist')
     .action(async (subject, options) => (await load()).deleteSchema(subject, options))
 }
 

@@ -34,9 +34,9 @@ export function addTopic(program: Command): void {
     .option('-p, --partitions <count>', 'new number of partitions', unsigned)
     .option('-r, --replication-factor <count>', 'new replication factor', unsigned)
     .option('--config <key=value>', 'setting to change, such as retention.bytes=10GB; may be repeated', collect)
-    .option('--delete-config <key>', 'setting to reset to its default; may be repeated', collect)
+    .option('--delete-config <key,...>', 'settings to reset to their defaults; may be repeated', collect)
     .action(async (name, options) => (await load()).alterTopic(name, options))
-  withCluster(topic.command('reassign [name]'))
+  alias(withCluster(topic.command('reassign [name]')), '--reassignment-json-file <file>', 'fromFile')
     .description('reassign partitions to other brokers, or list the reassignments in progress')
     .option(
       '--partition <n=brokers>',
@@ -47,6 +47,7 @@ export function addTopic(program: Command): void {
       '--brokers <ids>',
       'spread all partitions, or those given with --partition N, across these brokers and their racks',
     )
+    .option('--from-file <file>', 'assign the partitions in a JSON file of kafka-reassign-partitions')
     .option('--cancel', 'cancel the reassignments of the topic, or of the partitions given with --partition N')
     .option('--wait', 'wait until the new replicas have caught up; fail if a move is cancelled')
     .action(async (name, options) => (await import('../commands/reassign.ts')).reassign(name, options))

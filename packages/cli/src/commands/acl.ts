@@ -1,8 +1,8 @@
-import type { MillraceError } from '@millrace/base'
+import { MillraceError } from '@millrace/base'
 import { type Acl, type AclFilter, aclsFor, type ApplicationKind, type NewAcl } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printError, printJson, printTable } from '../output.ts'
+import { note, print, printError, printJson, printTable } from '../output.ts'
 
 type ResourceType = NewAcl['resourceType']
 
@@ -22,6 +22,7 @@ interface AclOptions extends ClusterOptions {
   readonly deadLetterTopic?: string
   readonly name?: string
   readonly dryRun?: boolean
+  readonly ifExists?: boolean
 }
 
 interface Resource {
@@ -69,11 +70,24 @@ export async function addAcls(options: AclOptions): Promise<void> {
 export async function removeAcls(options: AclOptions): Promise<void> {
   const acls = aclsOf(options)
   await withClient(options, async ({ admin }) => {
-    const removed = (await admin.acls.delete(acls)).flat()
-    if (options.json === true) return removed.forEach(printJson)
-    if (removed.length === 0) print('No matching ACL was found.\n')
-    else print(`${removed.length === 1 ? 'The ACL was' : `${removed.length} ACLs were`} removed.\n`)
+    const matches = await admin.acls.delete(acls)
+    const removed = matches.flat()
+    if (options.json === true) removed.forEach(printJson)
+    else if (removed.length > 0)
+      print(`${removed.length === 1 ? 'The ACL was' : `${removed.length} ACLs were`} removed.\n`)
+    const missing = acls.filter((_, at) => matches[at]?.length === 0)
+    if (missing.length === 0) return
+    const problem = `No matching ACL was found: ${missing.map(aclText).join('; ')}.`
+    // Applications of one user share some ACLs, so the removal of another may have taken those.
+    if (options.ifExists === true || (options.for !== undefined && removed.length > 0)) return note(problem)
+    throw new MillraceError('REQUEST_REFUSED', problem, {
+      fix: 'Compare the options with millrace acl list, or add --if-exists.',
+    })
   })
+}
+
+function aclText({ permission, operation, patternType, resourceType, resourceName, principal }: Acl): string {
+  return `${permission} ${operation} on ${patternType} ${resourceType} ${resourceName} for ${principal}`
 }
 
 function aclsOf(options: AclOptions): readonly Acl[] {

@@ -4,6 +4,7 @@ import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/ope
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, printError, printJson, printTable } from '../output.ts'
+import { requireTopic } from '../partition-edges.ts'
 
 interface ChangesOptions extends ClusterOptions {
   readonly since?: string
@@ -19,6 +20,10 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     const { records, unreadable } = await readChangeRecords(consumer)
     const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${countOf(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
+    // A deleted topic is known only by its changes, which --since may hide.
+    const { topic, since } = options
+    if (topic !== undefined && since === undefined && !records.some((record) => isWanted(record, { topic })))
+      await requireTopic(client, topic)
     if (options.json === true) for (const change of found) printJson(change)
     else if (found.length === 0) printError('No matching changes were found.\n')
     else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(rowsOf))

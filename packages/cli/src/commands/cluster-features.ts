@@ -27,6 +27,7 @@ export async function features(given: readonly string[], options: FeaturesOption
 async function setLevels(levels: Readonly<Record<string, number>>, options: FeaturesOptions): Promise<void> {
   const validateOnly = options.dryRun === true
   await withClient(options, async ({ admin }) => {
+    const before = new Map((await admin.features.describe()).map(({ name, level }) => [name, level]))
     await admin.features.update(levels, { validateOnly, ...(options.downgrade === true && { downgrade: 'safe' }) })
     for (const [feature, level] of Object.entries(levels))
       if (options.json === true) printJson({ feature, level, done: !validateOnly })
@@ -34,7 +35,7 @@ async function setLevels(levels: Readonly<Record<string, number>>, options: Feat
         print(
           validateOnly
             ? `${shown(feature)} can be set to ${level}. Nothing was changed.\n`
-            : `Set ${shown(feature)} to ${level}.\n`,
+            : `Set ${shown(feature)} to ${level}. It was ${before.get(feature) ?? 0}.\n`,
         )
   })
 }

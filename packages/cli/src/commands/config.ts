@@ -1,6 +1,8 @@
-import { nearestName } from '@millrace/base'
+import { existsSync } from 'node:fs'
+import { type MillraceError, nearestName } from '@millrace/base'
+import { openObjectStore } from '@millrace/runtime'
 import { BROKER_KEYS, type ConfigKey, TOPIC_KEYS } from '@millrace/settings'
-import type { Property } from '@millrace/server'
+import { type ConfigProblem, directoryNameError, type Property } from '@millrace/server'
 import { UsageError } from '../failure.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
 import { note, print, printError, printJson, watchReader } from '../output.ts'
@@ -36,8 +38,29 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)
   // Without a complete configuration some settings are missing, which is not an error here.
-  const invalid = problems.filter(({ origin }) => origin !== undefined)
+  const invalid = [...problems, ...locationProblems(settings)].filter(({ origin }) => origin !== undefined)
   if (invalid.length > 0) throw invalidSettings({ problems: invalid }, options.config)
+}
+
+/** What a node refuses only when it opens its directories and its bucket. */
+function locationProblems(settings: ReadonlyMap<string, Property>): readonly ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  const add = (setting: Property, error: MillraceError | null): void => {
+    if (error !== null) problems.push({ ...setting, message: `${error.message} ${error.fix ?? ''}` })
+  }
+  for (const setting of [settings.get('log.dirs') ?? settings.get('log.dir'), settings.get('metadata.log.dir')]) {
+    if (setting === undefined) continue
+    const paths = setting.value.split(',').map((path) => path.trim())
+    for (const path of paths) if (!existsSync(path)) add(setting, directoryNameError(path))
+  }
+  const url = settings.get('remote.log.storage.url')
+  if (url === undefined || url.value === '') return problems
+  try {
+    openObjectStore(url.value).close()
+  } catch (error) {
+    add(url, error as MillraceError)
+  }
+  return problems
 }
 
 function explain({ name, type, default: fallback, effect, documentation }: ConfigKey, set?: Property): Explained {

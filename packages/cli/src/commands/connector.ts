@@ -1,12 +1,13 @@
-import { commandText, credentialsInUrl, MillraceError } from '@millrace/base'
+import { commandText, credentialsInUrl, MillraceError, parseProperties } from '@millrace/base'
 import { clientConfig, passwordOrToken } from '@millrace/client'
 import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { exposedSecrets } from '../secrets.ts'
+import { changeLine, valueText } from '../setting-changes.ts'
 import { plainValue } from '../setting-units.ts'
-import { readText } from '../text-encoding.ts'
+import { readJson, readText } from '../text-encoding.ts'
 
 export interface WorkerOptions {
   /** The URL of the REST API of any worker. */
@@ -63,12 +64,32 @@ export async function createConnector(name: string, options: CreateOptions): Pro
   if (Object.keys(config).length === 0)
     throw new UsageError(
       'The connector has no configuration.',
-      'Give a JSON file with --config, or settings with --set connector.class=file-source.',
+      'Give a JSON or properties file with --config, or settings with --set connector.class=file-source.',
     )
   const path = `/connectors/${encodeURIComponent(name)}/config`
-  await ask(options, { method: 'PUT', path, body: { ...config, name } })
-  if (options.json === true) printJson({ connector: name, created: true })
-  else print(`Connector ${shown(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
+  const before = await ask<Settings>(options, { path }).catch((error: unknown) => {
+    // The connector is new, or the next request reports the refusal.
+    if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED') return null
+    throw error
+  })
+  const after = await ask<{ readonly config: Settings }>(options, { method: 'PUT', path, body: { ...config, name } })
+  if (options.json === true) return printJson({ connector: name, created: true })
+  print(`Connector ${shown(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
+  if (before !== null) printChanges(before, after.config)
+}
+
+type Settings = Readonly<Record<string, string>>
+
+/** Any other setting of a plugin may contain a secret, so its value is not printed. */
+const PUBLIC_KEY =
+  /(^|\.)(ms|bytes|size|max|class|type|mode|converter|transforms|topics?|prefix|list|format|enabled?|tolerance|file)$/
+
+function printChanges(before: Settings, after: Settings): void {
+  for (const key of Object.keys({ ...before, ...after })) {
+    if (before[key] === after[key]) continue
+    if (PUBLIC_KEY.test(key)) print(changeLine(key, valueText(key, before[key]), valueText(key, after[key])))
+    else print(`  ${shown(key)}: ${key in after ? 'has a new value' : 'was removed'}\n`)
+  }
 }
 
 export interface Connector {
@@ -78,7 +99,7 @@ export interface Connector {
 
 /** The connectors in a JSON file, which has one or a list of them as `{ "name": …, "config": { … } }`. */
 export function connectorsIn(path: string): readonly Connector[] {
-  return [jsonIn(path, LIST_FORM)].flat().map((one) => connectorOf(path, one))
+  return [readJson(path, LIST_FORM)].flat().map((one) => connectorOf(path, one))
 }
 
 const LIST_FORM = 'Write [{ "name": "…", "config": { … } }].'
@@ -156,18 +177,22 @@ function problemOf(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): string
   return first === undefined ? null : (first.trace.split('\n')[0] ?? null)
 }
 
-function jsonIn(path: string, fix: string): unknown {
+/** The content decides between JSON and properties, because a pipe has no file extension. */
+function readConfigFile(path: string, fix: string): unknown {
   try {
-    return JSON.parse(readText(path)) as unknown
+    const text = readText(path)
+    if (/\.json$/i.test(path) || /^\s*[[{"/]/.test(text)) return JSON.parse(text) as unknown
+    return Object.fromEntries(parseProperties(text).map(({ key, value }) => [key, value]))
   } catch (error) {
-    throw new UsageError(`${path} cannot be read as JSON: ${(error as Error).message}`, fix)
+    const format = error instanceof SyntaxError ? ' as JSON' : ''
+    throw new UsageError(`${path} cannot be read${format}: ${(error as Error).message}`, fix)
   }
 }
 
 /** The configuration in a file that has nothing else, or in one with connectors and their names. */
 function configIn(path: string, name: string): Readonly<Record<string, unknown>> {
-  const form = 'Give the configuration as { "connector.class": "…", … }.'
-  const json = jsonIn(path, form)
+  const form = 'Give the configuration as { "connector.class": "…", … }, or as key=value lines.'
+  const json = readConfigFile(path, form)
   if (Array.isArray(json)) {
     const connectors = json.map((one) => connectorOf(path, one))
     const wanted = connectors.find((one) => one.name === name)
@@ -191,6 +216,7 @@ function textOnly(path: string, config: object): Readonly<Record<string, unknown
         (item) => ['string', 'number', 'boolean'].includes(typeof item) && !String(item).includes(','),
       )
       if (Array.isArray(value) && isPlain) return [key, items.join(',')]
+      if (typeof value === 'string') return [key, plainValue(key, value)]
       if (typeof value !== 'object' || value === null) return [key, value]
       throw new UsageError(`${path}: ${key} is not a string.`, `Use a comma-separated string, as in "${key}": "a,b".`)
     }),
@@ -222,7 +248,19 @@ async function ask<T>(options: WorkerOptions, question: RestRequest): Promise<T>
 
 async function jsonOf(response: Response): Promise<unknown> {
   const text = await response.text()
-  return text === '' ? null : JSON.parse(text)
+  try {
+    return text === '' ? null : (JSON.parse(text) as unknown)
+  } catch {
+    throw notAWorker(response)
+  }
+}
+
+function notAWorker({ url, status }: Response): MillraceError {
+  return new MillraceError(
+    'UNREACHABLE',
+    `No worker answers at ${new URL(url).origin}: the response, with status ${status}, is not JSON.`,
+    { fix: "Give --url the address of a worker's REST API (port 8083 by default), not that of the console." },
+  )
 }
 
 /** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
@@ -252,6 +290,10 @@ export async function request({ url, commandConfig }: WorkerOptions, question: R
   if (own !== null) {
     await response.body?.cancel()
     response = await send(own)
+  }
+  if (response.headers.get('content-type')?.startsWith('text/html') === true) {
+    await response.body?.cancel()
+    throw notAWorker(response)
   }
   if (response.ok) return response
   const json = (await jsonOf(response)) as { readonly message?: string } | null

@@ -1,5 +1,6 @@
 import { commandText, countOf, durationIn, MillraceError, terminalText } from '@millrace/base'
 import type {
+  Client,
   DeadLetter,
   DeadLetterCause,
   DeadLetterFilter,
@@ -11,6 +12,7 @@ import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printJson, printTable, shown, writeOut } from '../output.ts'
+import { edges, requireTopic } from '../partition-edges.ts'
 import { jsonData, jsonLine } from '../record-text.ts'
 import type { DecodeOptions } from '../schemas/consumed-records.ts'
 import { onEndSignal } from '../signals.ts'
@@ -37,10 +39,38 @@ interface SendOptions extends FilterOptions {
 
 export async function listDeadLetters(topic: string, options: FilterOptions): Promise<void> {
   const filter = { ...filterOf(options), onProgress: progressLines() }
-  const list = await withClient(options, ({ deadLetters }) => deadLetters.list(topic, filter))
-  if (options.json === true) printJson(list)
-  else if (list.total === 0) note('No dead letters were found.')
-  else printCauses(list)
+  await withClient(options, async (client) => {
+    await checkExclusions(client, topic, options)
+    const list = await client.deadLetters.list(topic, filter)
+    if (options.json === true) printJson(list)
+    else if (list.total > 0) printCauses(list)
+    if (list.total === 0) await reportNoMatch(client, topic, options)
+  })
+}
+
+/** A mistyped position would let through the record that it should exclude. */
+async function checkExclusions({ admin }: Client, topic: string, { except = [] }: FilterOptions): Promise<void> {
+  for (const { partition, offset } of except) {
+    const [end] = await edges(admin, [{ topic, partition }], 'latest')
+    if (offset >= (end?.offset ?? 0))
+      throw new UsageError(
+        `--except: ${topic} has no record ${partition}:${offset}.`,
+        `Use a position that millrace dead-letters show ${topic} prints.`,
+      )
+  }
+}
+
+/** A topic or a period without dead letters is a result. A cause, a position or an origin that does not exist is an error. */
+async function reportNoMatch(client: Client, topic: string, options: FilterOptions): Promise<void> {
+  const { cause, at, origin, since, until } = options
+  if (origin !== undefined) await requireTopic(client, origin)
+  if (at !== undefined || (cause !== undefined && (since ?? until) === undefined)) {
+    const wanted = at === undefined ? `with the cause "${shown(cause ?? '')}"` : `at ${at.partition}:${at.offset}`
+    throw new MillraceError('REQUEST_REFUSED', `No dead letters were found ${wanted}.`, {
+      fix: `List them: millrace dead-letters list ${topic}`,
+    })
+  }
+  if (options.json !== true) note('No dead letters were found.')
 }
 
 function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList): void {
@@ -75,16 +105,17 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
 export async function showDeadLetters(topic: string, options: ShowOptions): Promise<void> {
   const filter = { ...filterOf(options), onProgress: progressLines() }
   const decode = await openDecoder(options)
-  await withClient(options, async ({ deadLetters }) => {
+  await withClient(options, async (client) => {
+    await checkExclusions(client, topic, options)
     let count = 0
-    for await (const letter of deadLetters.read(topic, filter)) {
+    for await (const letter of client.deadLetters.read(topic, filter)) {
       if (count === options.limit && count > 0) return note('There are more dead letters. --limit 0 prints all.')
       const decoded = await decode(letter)
       if (options.json === true) await writeOut(letterJson(letter, decoded))
       else await writeOut(`${count === 0 ? '' : '\n'}${letterText(letter, decoded)}`)
       count++
     }
-    if (count === 0) note('No dead letters were found.')
+    if (count === 0) await reportNoMatch(client, topic, options)
   })
 }
 
@@ -154,12 +185,16 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
   const rules = { ...filterOf(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
   // Ends the open transaction, which would otherwise block the consumers of the origin until its timeout.
   onEndSignal(() => stopping.abort())
-  const result = await withClient(options, ({ deadLetters }) => deadLetters.sendBack(topic, rules)).catch(
-    (thrown: unknown) => {
-      const error = stopping.signal.aborted ? interrupted() : thrown
-      throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${countOf(sent, 'record')} back.`, error)
-    },
-  )
+  const result = await withClient(options, async (client) => {
+    await checkExclusions(client, topic, options)
+    const outcome = await client.deadLetters.sendBack(topic, rules)
+    const counts = [outcome.sent, ...Object.values(outcome.skipped)]
+    if (outcome.rejected === null && counts.every((count) => count === 0)) await reportNoMatch(client, topic, options)
+    return outcome
+  }).catch((thrown: unknown) => {
+    const error = stopping.signal.aborted ? interrupted() : thrown
+    throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${countOf(sent, 'record')} back.`, error)
+  })
   if (options.json === true) printJson(result)
   else printResult(result)
   if (result.rejected === null) return

@@ -5,6 +5,7 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { undrainedNodes } from '../nodes/shared-disks.ts'
 import { note, print, printJson, printTable } from '../output.ts'
+import { previewChanges } from '../setting-changes.ts'
 
 const PROGRESS_INTERVAL_MS = 2_000
 
@@ -149,11 +150,18 @@ export async function setCordon(
 export async function setThrottle(broker: number, rate: number | 'off', options: ClusterOptions): Promise<void> {
   const bytesPerSecond = rate === 'off' ? null : rate
   const changes = { 'replica.alter.log.dirs.io.max.bytes.per.second': bytesPerSecond?.toString() ?? null }
-  await withBroker(broker, options, (_, { admin }) =>
-    admin.configs.alter([{ type: 'broker', name: String(broker), changes }]),
-  )
+  const resource = { type: 'broker', name: String(broker) } as const
+  const preview = await withBroker(broker, options, async (_, { admin }) => {
+    const lines = await previewChanges(admin, resource, changes)
+    await admin.configs.alter([{ ...resource, changes }])
+    return lines
+  })
   const limit = bytesPerSecond === null ? 'the default rate' : `up to ${sizeText(bytesPerSecond)} per second`
-  printResult(options, { broker, bytesPerSecond }, `Broker ${broker} copies between its disks at ${limit}.`)
+  printResult(
+    options,
+    { broker, bytesPerSecond },
+    `Broker ${broker} copies between its disks at ${limit}.\n${preview.trimEnd()}`,
+  )
 }
 
 function withBroker<T>(

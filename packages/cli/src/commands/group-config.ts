@@ -1,12 +1,7 @@
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson, printTable, shown } from '../output.ts'
-import { settingsOf } from '../setting-units.ts'
-
-interface AlterOptions extends ClusterOptions {
-  readonly config?: readonly string[]
-  readonly deleteConfig?: readonly string[]
-}
+import { parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 
 /** Shows all settings of a group, which need not exist. */
 export async function showGroupConfig(name: string, options: ClusterOptions): Promise<void> {
@@ -24,14 +19,14 @@ export async function showGroupConfig(name: string, options: ClusterOptions): Pr
 }
 
 /** Changes all given settings of a group or none. The group need not exist. */
-export async function alterGroup(name: string, options: AlterOptions): Promise<void> {
-  const changes: Record<string, string | null> = { ...settingsOf(options.config) }
-  for (const key of options.deleteConfig ?? []) changes[key] = null
+export async function alterGroup(name: string, options: ClusterOptions & SettingOptions): Promise<void> {
+  const changes = parseChanges(options)
   if (Object.keys(changes).length === 0)
     throw new UsageError('There is nothing to change.', 'Use --config key=value or --delete-config key.')
   await withClient(options, async ({ admin }) => {
+    const preview = await previewChanges(admin, { type: 'group', name }, changes)
     await admin.configs.alter([{ type: 'group', name, changes }])
     if (options.json === true) printJson({ group: name, configs: changes })
-    else print(`Changed group ${shown(name)}.\n`)
+    else print(`Changed group ${shown(name)}.\n${preview}`)
   })
 }

@@ -5,6 +5,7 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { kafkaLines, print, printError, printJson, shown } from '../output.ts'
 import { edges, partitionText as text, unavailable } from '../partition-edges.ts'
+import { changeLine } from '../setting-changes.ts'
 import { type Scope, type ScopeOptions, scopeOf, type Target, type TargetOptions, targetOf } from './group-targets.ts'
 
 interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions {
@@ -31,8 +32,18 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     const places = scope === null ? [] : await placesIn(admin, groupId, { scope, committed })
     const plan = await planned(admin, target, { places, committed })
     if (options.dryRun !== true) await groups.alterOffsets(groupId, plan)
-    printPlan(groupId, plan, options)
+    await printPlan(groupId, plan, options)
+    if (options.dryRun !== true && options.json !== true) printReplaced(committed, plan)
   })
+}
+
+/** On standard error, because scripts expect exactly the table of Kafka's tool. */
+function printReplaced(committed: readonly NewOffset[], plan: readonly NewOffset[]): void {
+  const before = new Map(committed.map((one) => [text(one), one.offset]))
+  for (const one of plan) {
+    const offset = before.get(text(one)) ?? one.offset
+    if (offset !== one.offset) printError(changeLine(`offset of ${text(one)}`, offset, one.offset))
+  }
 }
 
 function isShareGroup({ groupId, type, state }: GroupDescription, { share = false }: ResetOptions): boolean {
@@ -134,15 +145,17 @@ function warn(message: string): void {
   printError(`Warning: ${message}\n`)
 }
 
-function printPlan(groupId: string, plan: readonly NewOffset[], options: ResetOptions): void {
+async function printPlan(groupId: string, plan: readonly NewOffset[], options: ResetOptions): Promise<void> {
   const sorted = plan.toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
   const dryRun = options.dryRun === true
   if (options.json === true)
     for (const { topic, partition, offset } of sorted)
       printJson({ group: groupId, topic, partition, newOffset: offset, done: !dryRun })
-  else if (options.export === true)
-    print(sorted.map(({ topic, partition, offset }) => `${topic},${partition},${offset}\n`).join(''))
-  else print(`\n${table(groupId, sorted).join('\n')}\n`)
+  else if (options.export === true) {
+    const { csvRows } = await import('@millrace/query')
+    const rows = sorted.map(({ topic, partition, offset }) => [topic, partition, offset])
+    print(csvRows(null, rows))
+  } else print(`\n${table(groupId, sorted).join('\n')}\n`)
   if (dryRun) printError('Dry run: nothing was changed.\n')
 }
 

@@ -1,9 +1,8 @@
 import { durationIn } from '@millrace/base'
-import type { NewOffset, TopicPartition } from '@millrace/client'
+import type { NewOffset } from '@millrace/client'
 import { UsageError } from '../failure.ts'
-import { readText } from '../text-encoding.ts'
 import { givenTime } from '../times.ts'
-import { shown } from '../output.ts'
+import { readOffsets } from './offsets-file.ts'
 
 /** The new position of a group: a position that every partition has, a time, or an offset for each partition. */
 export type Target =
@@ -47,7 +46,7 @@ export function targetOf(options: TargetOptions, groupId: string, nowMs: number)
   if (shiftBy !== undefined) targets.push({ kind: 'shift', by: shiftBy })
   if (byDuration !== undefined) targets.push({ kind: 'time', timestamp: timeAgo(byDuration, nowMs) })
   if (toDatetime !== undefined) targets.push({ kind: 'time', timestamp: timeAt(toDatetime) })
-  if (fromFile !== undefined) targets.push({ kind: 'plan', offsets: planOf(fromFile, groupId) })
+  if (fromFile !== undefined) targets.push({ kind: 'plan', offsets: readOffsets(fromFile, groupId) })
   const [target] = targets
   if (target === undefined) throw new UsageError('No new offset was given.', `Use one of ${TARGETS}.`)
   if (targets.length > 1) throw new UsageError('More than one new offset was given.', `Use only one of ${TARGETS}.`)
@@ -101,62 +100,4 @@ export function topicScope(text: string): { topic: string; partitions: readonly 
   if (match === null)
     throw new UsageError(`--topic: "${text}" is not a topic with partitions`, 'Use NAME, or NAME:0,1.')
   return { topic: match[1] as string, partitions: match[2]?.split(',').map(Number) ?? null }
-}
-
-/** Reads the offsets of this group from a file with lines `topic,partition,offset` or `group,topic,partition,offset`. */
-function planOf(file: string, groupId: string): readonly NewOffset[] {
-  const plan = new Map<string, NewOffset & TopicPartition>()
-  let hasGroups: boolean | null = null
-  for (const [at, line] of readLines(file).entries()) {
-    if (line.trim() === '') continue
-    const place = `--from-file: line ${at + 1} of ${file}`
-    const entry = entryOf(line)
-    // A mixed file has a number such as 1,234 without quotation marks, which would look like a line of another group.
-    if (entry === null || (hasGroups !== null && hasGroups !== (entry.group !== null)))
-      throw new UsageError(
-        `${place} has the wrong format: "${line.slice(0, 100)}"`,
-        'Use the form topic,partition,offset in every line, or group,topic,partition,offset.',
-      )
-    const { group, topic, partition, offset } = entry
-    hasGroups = group !== null
-    if (group !== null && group !== groupId) continue
-    const key = `${topic}/${partition}`
-    if (plan.has(key))
-      throw new UsageError(
-        `${place} repeats topic ${topic} partition ${partition}`,
-        'Give one offset for each partition.',
-      )
-    plan.set(key, { topic, partition, offset })
-  }
-  if (plan.size === 0)
-    throw new UsageError(
-      `--from-file: ${file} has no line for group ${shown(groupId)}`,
-      'Check the first column, which has the group.',
-    )
-  return [...plan.values()]
-}
-
-/** Reads a line of a CSV file; null if it has another format. */
-function entryOf(line: string): (NewOffset & { readonly group: string | null }) | null {
-  const fields = [...`,${line}`.matchAll(/,(?:\s*"((?:[^"]|"")*)"\s*(?=,|$)|([^,]*))/g)].map(
-    ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain,
-  )
-  const [topic = '', partition = '', offset = ''] = fields.slice(-3).map((field) => field.trim())
-  const place = { topic, partition: integerIn(partition), offset: integerIn(offset) }
-  if (topic === '' || fields.length < 3 || Number.isNaN(place.partition + place.offset)) return null
-  // The id of a group may have commas, also without quotation marks.
-  return { ...place, group: fields.length === 3 ? null : fields.slice(0, -3).join(',') }
-}
-
-/** Spreadsheets write 1234 as "1,234". */
-function integerIn(text: string): number {
-  return /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/.test(text) ? Number(text.replaceAll(',', '')) : Number.NaN
-}
-
-function readLines(file: string): readonly string[] {
-  try {
-    return readText(file).split(/\r?\n/)
-  } catch (error) {
-    throw new UsageError(`--from-file: ${(error as Error).message}`, 'Specify a readable file.')
-  }
 }

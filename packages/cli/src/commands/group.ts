@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { GroupListing } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { cellText, kafkaLines, print, printError, printJson, shown } from '../output.ts'
+import { kafkaLines, print, printError, printJson, shown } from '../output.ts'
 
 const STATES = ['Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'Dead']
 const TYPES = ['Classic', 'Consumer', 'Share', 'Streams']
@@ -33,7 +33,7 @@ export async function listGroups(options: ListOptions): Promise<void> {
 
 function listing(groups: readonly GroupListing[], { state, type }: ListOptions): readonly string[] {
   const names = groups.map(({ groupId }) => groupId)
-  if (state === undefined && type === undefined) return names.map(cellText)
+  if (state === undefined && type === undefined) return names.map(shown)
   const columns = [{ title: 'GROUP', width: Math.max(15, ...names.map((name) => name.length)) + 10 }]
   if (type !== undefined) columns.push({ title: 'TYPE', width: 20 })
   if (state !== undefined) columns.push({ title: 'STATE', width: 20 })
@@ -83,7 +83,7 @@ export async function deleteGroups(names: readonly string[], options: ClusterOpt
         printJson({ group, deleted: failures[at] === null, error: failures[at]?.message ?? null })
     else if (deleted.length > 0)
       print(
-        `Deletion of requested consumer groups (${deleted.map((name) => `'${cellText(name)}'`).join(', ')}) was successful.\n`,
+        `Deletion of requested consumer groups (${deleted.map((name) => `'${shown(name)}'`).join(', ')}) was successful.\n`,
       )
     const failed = failures.filter((failure) => failure !== null)
     const [first] = failed as readonly (Error & { readonly fix?: string | null })[]

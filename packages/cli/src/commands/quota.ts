@@ -5,6 +5,7 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, shown } from '../output.ts'
 import { pairs } from '../pairs.ts'
+import { changeLine, valueText } from '../setting-changes.ts'
 
 interface EntityOptions extends ClusterOptions {
   readonly user?: string
@@ -39,10 +40,13 @@ export async function setQuotas(limits: readonly string[], options: EntityOption
   const entity = oneEntity(options)
   const quotas = Object.fromEntries(Object.entries(pairs(limits)).map(([name, text]) => [name, limitOf(name, text)]))
   await withClient(options, async ({ admin }) => {
+    const before = await quotasOf(admin, entity)
     await admin.quotas.alter([{ entity, quotas }])
     if (options.json === true) return printJson({ ...entity, quotas })
     const texts = Object.entries(quotas).map(([name, limit]) => `${name}=${limit}`)
     print(`Set ${texts.join(', ')} for ${textOf(entity)}.\n`)
+    for (const [name, limit] of Object.entries(quotas))
+      print(changeLine(name, valueText(name, before[name]), valueText(name, limit)))
   })
 }
 
@@ -63,15 +67,18 @@ export async function removeQuotas(names: readonly string[], options: EntityOpti
   const entity = oneEntity(options)
   names.forEach(checkName)
   await withClient(options, async ({ admin }) => {
-    const present = Object.keys(await quotasOf(admin, entity))
-    const removed = names.length === 0 ? present : names.filter((name) => present.includes(name))
-    if (removed.length === 0)
-      throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${textOf(entity)}.`, {
+    const before = await quotasOf(admin, entity)
+    const removed = names.length === 0 ? Object.keys(before) : names
+    const missing = names.filter((name) => before[name] === undefined)
+    const detail = missing.length < names.length ? ` It has no ${missing.join(', ')}. Nothing was removed.` : ''
+    if (removed.length === 0 || missing.length > 0)
+      throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${textOf(entity)}.${detail}`, {
         fix: 'List the quotas: millrace quota list',
       })
     await admin.quotas.alter([{ entity, quotas: Object.fromEntries(removed.map((name) => [name, null])) }])
-    if (options.json === true) printJson({ ...entity, removed })
-    else print(`Removed ${removed.join(', ')} for ${textOf(entity)}.\n`)
+    if (options.json === true) return printJson({ ...entity, removed })
+    print(`Removed ${removed.join(', ')} for ${textOf(entity)}.\n`)
+    for (const name of removed) print(changeLine(name, valueText(name, before[name]), valueText(name, null)))
   })
 }
 

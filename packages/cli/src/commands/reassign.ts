@@ -1,19 +1,22 @@
 import { awaitMoves, cordonStates, type MissedMove, type MoveTarget } from '@millrace/operations'
 import { countOf, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/base'
 import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
+import { readReassignments } from '../balance/reassignment-file.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { UsageError } from '../failure.ts'
+import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable } from '../output.ts'
 
 interface ReassignOptions extends ClusterOptions {
   readonly partition?: readonly string[]
   readonly brokers?: string
+  readonly fromFile?: string
   readonly cancel?: boolean
   readonly wait?: boolean
 }
 
 /** Moves partitions of a topic to other brokers, cancels such moves, or lists those in progress, of one topic or of all. */
 export async function reassign(topic: string | undefined, options: ReassignOptions): Promise<void> {
+  if (options.fromFile !== undefined) return reassignFromFile(options.fromFile, topic, options)
   const { partition: named = [], brokers, cancel = false } = options
   const asked = [named.some((one) => one.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
   if (asked > 1)
@@ -21,27 +24,107 @@ export async function reassign(topic: string | undefined, options: ReassignOptio
   if (topic === undefined && (asked > 0 || named.length > 0))
     throw new UsageError('No topic was given.', 'Specify the topic to reassign.')
   await withClient(options, async (client) => {
-    if (topic !== undefined && asked > 0) await move(client, topic, options)
-    else printReassignments(await client.admin.reassignments(topic), options)
+    if (topic === undefined) return printReassignments(await client.admin.reassignments(), options)
+    if (asked === 0) {
+      await currentReplicas(client, topic, named.map(unsigned))
+      return printReassignments(await client.admin.reassignments(topic), options)
+    }
+    const moves = await (cancel ? cancellations : wanted)(client, topic, options)
+    await move(client, new Map([[topic, moves]]), options)
   })
 }
 
-async function move(client: Client, topic: string, options: ReassignOptions): Promise<void> {
-  const moves =
-    options.cancel === true ? await cancellations(client, topic, options) : await wanted(client, topic, options)
-  await client.admin.reassign(topic, moves)
-  const targets = moves.flatMap(({ partition, replicas: to }) => (to === null ? [] : [{ topic, partition, to }]))
+async function reassignFromFile(file: string, topic: string | undefined, options: ReassignOptions): Promise<void> {
+  if ((options.partition ?? options.brokers) !== undefined)
+    throw new UsageError(
+      '--from-file cannot be combined with --partition or --brokers.',
+      'The file lists the partitions.',
+    )
+  const targets = readReassignments(file)
+  const other = targets.find((one) => topic !== undefined && one.topic !== topic)
+  if (other !== undefined)
+    throw new UsageError(`${file} has partitions of topic ${other.topic}.`, `Omit ${topic} to apply the whole file.`)
+  await withClient(options, async (client) => {
+    const plan = new Map<string, readonly PartitionMove[]>()
+    for (const [name, own] of Map.groupBy(targets, (one) => one.topic)) {
+      const moves = new Map(own.map(({ partition, to }) => [partition, { partition, replicas: to }]))
+      const ongoing = options.cancel === true ? await cancellations(client, name, options) : null
+      plan.set(name, ongoing?.filter(({ partition }) => moves.has(partition)) ?? [...moves.values()])
+    }
+    await move(client, plan, options)
+  })
+}
+
+/** The replicas of a topic, by partition. Rejects if one of the `required` partitions does not exist. */
+async function currentReplicas(
+  { admin }: Client,
+  topic: string,
+  required: readonly number[],
+): Promise<readonly (readonly number[])[]> {
+  const { partitions } = await admin.describeTopic(topic)
+  const missing = required.find((one) => partitions[one] === undefined)
+  if (missing !== undefined)
+    throw new KafkaError(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `topic ${topic} partition ${missing}`,
+      'the topic or the partition does not exist',
+    )
+  return partitions.map(({ replicas }) => replicas)
+}
+
+/** Brokers before Kafka 4.0 do not list stopped brokers, so one that has replicas counts as registered. */
+async function requireBrokers({ admin }: Client, ids: readonly number[], replicas: readonly number[]): Promise<void> {
+  const { brokers } = await admin.describeCluster({ includeFenced: true })
+  const known = new Set([...brokers.map(({ id }) => id), ...replicas])
+  const missing = ids.find((id) => !known.has(id))
+  if (missing !== undefined)
+    throw new MillraceError('REQUEST_REFUSED', `Nothing was moved, because broker ${missing} is not registered.`, {
+      fix: `The brokers are ${[...known].join(', ')}.`,
+    })
+}
+
+/** Each topic is a request of its own, so all are checked before the first one moves. */
+async function move(
+  client: Client,
+  plan: ReadonlyMap<string, readonly PartitionMove[]>,
+  options: ReassignOptions,
+): Promise<void> {
+  const before = new Map<string, readonly (readonly number[])[]>()
+  for (const [topic, own] of plan)
+    before.set(
+      topic,
+      await currentReplicas(
+        client,
+        topic,
+        own.map(({ partition }) => partition),
+      ),
+    )
+  const moves = [...plan].flatMap(([topic, own]) => own.map((one) => ({ topic, ...one })))
+  const targets = moves.flatMap(({ replicas: to, ...one }) => (to === null ? [] : [{ ...one, to }]))
+  await requireBrokers(
+    client,
+    targets.flatMap(({ to }) => to),
+    [...before.values()].flat(2),
+  )
+  const accepted: string[] = []
+  for (const [topic, own] of plan) {
+    await client.admin.reassign(topic, own).catch((error: unknown) => {
+      throw accepted.length === 0 ? error : partlyDone(`The changes of ${accepted.join(', ')} were accepted.`, error)
+    })
+    accepted.push(topic)
+  }
   await warnOfSharedRacks(client, targets)
   const missed = options.wait === true ? await awaitMoves(client, targets) : []
-  const failed = new Set(missed.map(({ partition }) => partition))
-  if (options.json === true)
-    for (const one of moves) printJson({ topic, ...one, arrived: options.wait === true && !failed.has(one.partition) })
-  else if (moves.length === 0) printError(`No reassignments of ${topic} are in progress.\n`)
-  else
-    for (const { partition, replicas } of moves.filter((one) => !failed.has(one.partition))) {
-      const to = replicas === null ? 'back' : `to ${replicas.join(', ')}`
-      print(`${options.wait === true ? 'Moved' : 'Moving'} ${topic}-${partition} ${to}.\n`)
-    }
+  const failed = new Set(missed.map(({ topic, partition }) => `${topic}-${partition}`))
+  if (moves.length === 0 && options.json !== true)
+    printError(`No reassignments of ${accepted.join(', ')} are in progress.\n`)
+  for (const one of moves) {
+    const name = `${one.topic}-${one.partition}`
+    const from = before.get(one.topic)?.[one.partition]?.join(', ')
+    const to = one.replicas === null ? 'back' : `to ${one.replicas.join(', ')}. It was on ${from}`
+    if (options.json === true) printJson({ ...one, arrived: options.wait === true && !failed.has(name) })
+    else if (!failed.has(name)) print(`${options.wait === true ? 'Moved' : 'Moving'} ${name} ${to}.\n`)
+  }
   if (missed.length > 0)
     throw new MillraceError('REQUEST_REFUSED', missed.map(missedText).join(' '), {
       fix: 'Another client has cancelled or replaced the move. "millrace changes" shows which.',
@@ -64,7 +147,7 @@ async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget
     )
 }
 
-/** A planner for the brokers of `--brokers`, without the cordoned ones. The controller refuses one that is not registered. */
+/** A planner for the brokers of `--brokers`, without the cordoned ones. */
 async function plannerFor(client: Client, ids: readonly number[]): Promise<ReplicaPlanner> {
   const { brokers } = await client.admin.describeCluster({ includeFenced: true })
   const cordoned = await cordonStates(client, ids)
@@ -91,16 +174,11 @@ async function wanted(client: Client, topic: string, options: ReassignOptions): 
   if (brokers === undefined) return named.map(assignment)
   const only = named.map(unsigned)
   const ids = list(brokers)
-  const { partitions } = await client.admin.describeTopic(topic)
+  const current = await currentReplicas(client, topic, only)
+  await requireBrokers(client, ids, current.flat())
   const under = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
-  const strange = only.find((one) => partitions[one] === undefined)
-  if (strange !== undefined)
-    throw new KafkaError(
-      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-      `topic ${topic} partition ${strange}`,
-      'there is no such partition',
-    )
-  const chosen = partitions
+  const chosen = current
+    .map((replicas, partition) => ({ partition, replicas }))
     .filter(({ partition }) => only.length === 0 || only.includes(partition))
     .map(({ partition, replicas }) => {
       const moving = under.get(partition)

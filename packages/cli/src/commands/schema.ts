@@ -2,7 +2,7 @@ import { commandText, isRetriable, type MillraceError } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../command-process.ts'
 import { report, UsageError } from '../failure.ts'
-import { note, print, printError, printJson, printTable, shown } from '../output.ts'
+import { exactText, note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
 import { inOwnWords, type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
 import type { DirectorySchema } from '../schemas/schema-directory.ts'
@@ -53,7 +53,7 @@ async function showWithId(admin: SchemaRegistry['admin'], { id = 0, json }: Show
 }
 
 function printSchema({ type, schema }: Pick<RegisteredSchema, 'type' | 'schema'>): void {
-  print(`${type === 'PROTOBUF' ? schema.trimEnd() : indented(schema)}\n`)
+  commandProcess().stdout.write(exactText(`${type === 'PROTOBUF' ? schema.trimEnd() : indented(schema)}\n`, '\n\t'))
 }
 
 /** Breaks JSON into lines and indents them. All values stay as they are written, also numbers that a program would round. */
@@ -115,15 +115,16 @@ export async function eachSchema(
 export interface DeleteOptions extends RegistryOptions {
   readonly version?: number
   readonly permanent?: boolean
+  readonly ifExists?: boolean
 }
 
 /** Codes for a subject or version that does not exist, and for one that is deleted already. */
 const GONE: ReadonlySet<number> = new Set([40401, 40402])
 const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 
-/** Deletes a subject or one of its versions. With `permanent` it is idempotent, even after a call that was interrupted between its two steps. */
+/** Deletes a subject or one of its versions. With `permanent` it also completes a call that was interrupted between its two steps. */
 export async function deleteSchema(subject: string, options: DeleteOptions): Promise<void> {
-  const { version, permanent = false, json } = options
+  const { version, permanent = false, ifExists = false, json } = options
   await withRegistry(options, async ({ admin }) => {
     const step = async (last: boolean): Promise<boolean> => {
       try {
@@ -132,7 +133,8 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
         return true
       } catch (error) {
         const code = error instanceof RegistryError ? error.code : 0
-        if (permanent && (GONE.has(code) || (DELETED.has(code) && !last))) return false
+        if (DELETED.has(code) ? !last && (permanent || ifExists) : GONE.has(code) && (ifExists || (permanent && !last)))
+          return false
         throw error
       }
     }

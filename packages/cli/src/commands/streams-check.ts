@@ -1,10 +1,10 @@
-import { readFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
 import { type App, checkVersion, type Description, type VersionCheck } from '@millrace/streams'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson } from '../output.ts'
+import { readText } from '../text-encoding.ts'
 
 interface CheckOptions extends ClusterOptions {
   readonly dropState?: readonly string[]
@@ -34,7 +34,7 @@ async function programsIn(file: string): Promise<Description[]> {
   let found: unknown[]
   try {
     found = file.endsWith('.json')
-      ? [JSON.parse((await readFile(file, 'utf8')).replace(/^\uFEFF/, ''))]
+      ? [JSON.parse(readText(file))]
       : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((one) =>
           isApp(one) ? one.describe('json') : null,
         )

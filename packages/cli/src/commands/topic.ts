@@ -5,8 +5,9 @@ import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
-import { cellText, note, print, printError, printJson, printTable } from '../output.ts'
+import { note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { withOwnName } from '../own-name.ts'
+import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 import { settingsOf } from '../setting-units.ts'
 
 interface CreateOptions extends ClusterOptions {
@@ -99,7 +100,7 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
         partitions,
       })
     print(`Topic ${name}, id ${topic.topicId}\n`)
-    for (const { name: key, value } of configs) print(`  ${key}=${cellText(value ?? '')}\n`)
+    for (const { name: key, value } of configs) print(`  ${key}=${shown(value ?? '')}\n`)
     printTable(
       ['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN SYNC', 'EARLIEST', 'LATEST'],
       partitions.map(({ partition, leader, leaderEpoch, replicas, isr, earliest, latest }) => [
@@ -173,16 +174,13 @@ async function withOffsets(
   return { ...partition, ...(await client.admin.offsets(topic, partition.partition).catch(() => none)) }
 }
 
-interface AlterOptions extends ClusterOptions {
+interface AlterOptions extends ClusterOptions, SettingOptions {
   readonly partitions?: number
   readonly replicationFactor?: number
-  readonly config?: readonly string[]
-  readonly deleteConfig?: readonly string[]
 }
 
 export async function alterTopic(name: string, options: AlterOptions): Promise<void> {
-  const changes: Record<string, string | null> = { ...settingsOf(options.config) }
-  for (const key of options.deleteConfig ?? []) changes[key] = null
+  const changes = parseChanges(options)
   const { partitions, replicationFactor: factor } = options
   if (partitions === undefined && factor === undefined && Object.keys(changes).length === 0)
     throw new UsageError(
@@ -192,10 +190,13 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
   const hasSettings = Object.keys(changes).length > 0
   await withClient(options, async ({ admin }) => {
     // These are several requests, so all are checked before the first one changes anything.
+    let preview = await previewChanges(admin, { type: 'topic', name }, changes)
+    // A change of settings alone needs no permission to describe the topic.
+    const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
     // If a command was interrupted between the two, rerunning it does the rest.
-    const grows = partitions !== undefined && (await admin.describeTopic(name)).partitions.length !== partitions
+    const grows = partitions !== undefined && before.length !== partitions
     // New partitions first, because a quota or a missing broker can still prevent them.
     if (grows) {
       await admin.createPartitions(name, partitions, { validateOnly: true })
@@ -210,6 +211,10 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
       })
     const moves = factor === undefined ? [] : newReplicas(await viewCluster(admin), name, factor)
     if (moves.length > 0) await admin.reassign(name, moves)
+    if (grows) preview += changeLine('partitions', before.length, partitions)
+    const [moved] = moves
+    if (moved !== undefined && factor !== undefined)
+      preview += changeLine('replication factor', (before[moved.partition] ?? before[0])?.replicas.length ?? 0, factor)
     if (options.json === true)
       printJson({
         topic: name,
@@ -217,7 +222,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
         partitions: partitions ?? null,
         ...(factor !== undefined && { replicationFactor: factor }),
       })
-    else if (grows || hasSettings || moves.length > 0) print(`Changed topic ${name}.\n`)
+    else if (grows || hasSettings || moves.length > 0) print(`Changed topic ${name}.\n${preview}`)
     else print(`Topic ${name} has ${already(options)} already.\n`)
     if (moves.length > 0)
       note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)

@@ -1,6 +1,6 @@
 // A Kafka client uses its bootstrap address only to fetch the broker addresses, and each listener advertises one address. Clients that reach the machine
 // by different addresses therefore need separate listeners.
-import { type Address, addressText, isLoopback, parseAddress } from '@millrace/base'
+import { type Address, addressText, decodeText, isLoopback, parseAddress } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../failure.ts'
@@ -116,7 +116,7 @@ function parseAdvertised(text: string, nodes: number): Advertised {
 async function textOf(path: string): Promise<string> {
   printError(`Waiting for the address to advertise in ${path}\n`)
   for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {
-    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    const text = await readFile(path).then(decodeText, (error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return ''
       throw new UsageError(`--advertise-file: ${error.message}`, 'Name a file that this user can read.')
     })

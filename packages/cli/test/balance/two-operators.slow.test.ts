@@ -82,7 +82,7 @@ it('a broker that was cordoned while it was down gets no replicas', async () => 
   await expect(admin.createTopic({ name: 'u', assignments: [[3]] })).rejects.toThrow('broker 3 is cordoned')
   expect(await run(['topic', 'reassign', 't', '--brokers', '2,3', '--wait', ...connectTo(cluster)])).toEqual({
     code: 0,
-    stdout: 'Moved t-0 to 2.\nMoved t-1 to 2.\n',
+    stdout: expect.stringMatching(/^Moved t-0 to 2\. It was on .*\nMoved t-1 to 2\. It was on .*\n$/),
     stderr: 'Broker 3 is left out, because it is cordoned.\n',
   })
 })

@@ -28,7 +28,15 @@ export { commandText } from './text/command-text.ts'
 export * from './text/counts.ts'
 export * as decimal from './text/decimal.ts'
 export * from './text/durations.ts'
-export { beginningOf, decodeText, terminalText, utf16Of, utf16OfText } from './text/encodings.ts'
+export {
+  beginningOf,
+  decodeText,
+  detectEncoding,
+  terminalText,
+  textLines,
+  utf16Of,
+  utf16OfText,
+} from './text/encodings.ts'
 export * from './text/exposition.ts'
 export { html, Markup, type MarkupPart, scriptData } from './text/markup.ts'
 export { byLikeness, nearestName } from './text/nearest-name.ts'

@@ -56,6 +56,16 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
   [/\s#/, 'a comment after a value'],
 ]
 
+/** Why a node refuses to create this directory: its name has syntax that shells interpret, but properties files do not. Null for a plain name. */
+export function directoryNameError(path: string): MillraceError | null {
+  const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
+  if (what === undefined) return null
+  return foreign(
+    `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
+    fix ?? 'Write the plain path. If this is its name, create the directory first.',
+  )
+}
+
 /** What is known of a directory of `log.dirs` during the start. */
 interface DirectoryState {
   readonly path: string
@@ -188,14 +198,9 @@ class DirectoryStart {
     return {}
   }
 
-  /** Refuses to create a directory whose name contains syntax that shells and other formats interpret, but properties files do not. */
   private async checkName(path: string): Promise<void> {
-    const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
-    if (what === undefined || (await exists(this.disk, path))) return
-    throw foreign(
-      `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
-      fix ?? 'Write the plain path. If this is its name, create the directory first.',
-    )
+    const error = directoryNameError(path)
+    if (error !== null && !(await exists(this.disk, path))) throw error
   }
 
   /**

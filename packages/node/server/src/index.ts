@@ -1,6 +1,6 @@
 export type { NodeCluster } from './cluster/node-cluster.ts'
 export { NodeResponseError } from './cluster/node-request.ts'
-export { openDirectories, type FormattedDirectory, type LockDirectory } from './directories.ts'
+export { directoryNameError, openDirectories, type FormattedDirectory, type LockDirectory } from './directories.ts'
 export { environmentSettings, type EnvironmentSettings, settingOf, variableOf } from './environment.ts'
 export { type HttpCaller, usesHttps } from './http/access.ts'
 export { type HttpResponse, problem } from './http/routes.ts'

@@ -146,7 +146,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]:
     'Create the topic first, or check its partitions: millrace topic describe NAME.',
   [ErrorCode.TOPIC_ALREADY_EXISTS]: 'Choose another name, or delete the topic first.',
-  [ErrorCode.INVALID_PARTITIONS]: 'Use at least one partition. The number of partitions can only be increased.',
+  [ErrorCode.INVALID_PARTITIONS]:
+    'Use a partition count within the limit in the message. The count of a topic can only be increased.',
   [ErrorCode.INVALID_REPLICATION_FACTOR]: 'Use at most as many replicas as there are brokers.',
   [ErrorCode.INVALID_CONFIG]: 'Correct the setting as described in the message.',
   [ErrorCode.INVALID_TIMESTAMP]:
@@ -163,7 +164,7 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.OFFSET_OUT_OF_RANGE]: 'Read from "earliest" or "latest", or set onOutOfRange: the log has no such offset.',
   [ErrorCode.INVALID_TOPIC_EXCEPTION]: 'Use a name with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_" and "-".',
   [ErrorCode.GROUP_ID_NOT_FOUND]: 'List the groups: millrace group list.',
-  [ErrorCode.INVALID_GROUP_ID]: 'Use a non-empty group name.',
+  [ErrorCode.INVALID_GROUP_ID]: 'Check the group name and its length.',
   [ErrorCode.NON_EMPTY_GROUP]:
     'Stop its consumers first (millrace group describe NAME --members lists them), or wait until their sessions time out.',
   [ErrorCode.UNKNOWN_MEMBER_ID]:

@@ -4,6 +4,7 @@ import {
   type BrokerDescription,
   type Client,
   findAuthorizationError,
+  KafkaError,
   type LogDir,
   type Reassignment,
   type TopicMetadata,
@@ -53,8 +54,8 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
   const [{ brokers }, topics, moving, logDirs] = await Promise.all([
     admin.describeCluster({ ...LONG_TIMEOUT, includeFenced: true }),
     admin.listTopics(LONG_TIMEOUT),
-    admin.reassignments(undefined, LONG_TIMEOUT),
-    describeLogDirs(admin),
+    admin.reassignments(undefined, LONG_TIMEOUT).catch(noneIfUnsupported),
+    describeLogDirs(admin).catch(noneIfUnsupported),
   ])
   const sizes = replicaSizes(logDirs)
   const running = new Set(brokers.filter(({ fenced }) => !fenced).map(({ id }) => id))
@@ -79,6 +80,12 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
     topics,
     logDirs,
   }
+}
+
+/** Managed services such as Event Hubs have no APIs for reassignments and disks. */
+function noneIfUnsupported(error: unknown): readonly never[] {
+  if (error instanceof KafkaError && error.codeName === 'UNSUPPORTED_VERSION') return []
+  throw error
 }
 
 /** A move in progress as a plan has it. */

@@ -88,7 +88,7 @@ export const ACCESS: readonly Procedure[] = [
         await site.run('users-and-acls', `millrace acl add ${rule}`)
       const listed = async (): Promise<string> => site.run('users-and-acls', 'millrace acl list')
       expect(await listed()).toMatch(/alice +allow +read/)
-      await site.run('users-and-acls', 'millrace acl remove --topic orders')
+      await site.run('users-and-acls', 'millrace acl remove --topic orders', {}, 'No matching ACL')
       expect(await listed()).not.toMatch(/alice +allow +read/)
     },
   },
@@ -150,7 +150,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       await site.run('users-and-acls', 'millrace user add alice', { alice: 'alice --password-file password' })
       await site.run('users-and-acls', 'millrace acl add --topic orders --user alice')
       expect(await site.run('users-and-acls', 'millrace user list')).toContain('alice')
-      await site.run('users-and-acls', 'millrace acl remove --topic orders')
+      await site.run('users-and-acls', 'millrace acl remove --topic orders', {}, 'No matching ACL')
       await site.run('users-and-acls', 'millrace user remove alice', {}, 'has no password')
       expect(await site.run('users-and-acls', 'millrace user list')).not.toContain('alice')
     },

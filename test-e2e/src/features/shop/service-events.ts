@@ -82,7 +82,7 @@ function aclRemoved(service: Service): ShopEvent {
     run: async (deployment) => {
       const { site } = deployment
       const printed = deployment.watch(service)
-      await site.run('users-and-acls', 'millrace acl remove --topic orders', changes)
+      await site.run('users-and-acls', 'millrace acl remove --topic orders', changes, 'No matching ACL')
       await printed(grantCommand(`User:${service}`, { resourceType: 'topic', resourceName: topic, operation }))
       await site.run('users-and-acls', 'millrace acl add --topic orders', changes)
     },

@@ -70,8 +70,14 @@ const UNIT_MS = [
   [/^(w|weeks?)$/, 7 * DAY],
 ] as const
 
-/** Parses a duration as people write it, `3d`, `90 minutes` or `1h 30m`, or as `isoDuration`, into milliseconds. Returns NaN for any other text. */
+/** Whether a duration has the unit `M`, which is months in many tools. After hours, as in `1H30M`, it can only be minutes. */
+export function mayMeanMonths(text: string): boolean {
+  return /^\s*\d[^hH]*?(?<![a-zA-Z])M(?![a-zA-Z])/.test(text)
+}
+
+/** Parses a duration as people write it, `3d`, `90 minutes` or `1h 30m`, or as `isoDuration`, into milliseconds. Returns NaN for other or ambiguous text. */
 export function durationIn(text: string): number {
+  if (mayMeanMonths(text)) return Number.NaN
   const written = text.trim().toLowerCase()
   const parts = [...written.matchAll(/(\d+(?:\.\d+)?)\s*([a-z]+)\s*/gy)]
   if (parts.length === 0 || parts.map(([part]) => part).join('') !== written) return isoDuration(text)

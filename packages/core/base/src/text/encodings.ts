@@ -19,18 +19,26 @@ export function utf16OfText(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   return utf16Of(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
 }
 
-/**
- * Decodes a text file as people save it: UTF-8 or UTF-16, with or without a byte order mark, which is left out. Bytes that are not UTF-8 are
- * Windows-1252, which has Latin-1 in it, the encoding of Java's properties files.
- */
-export function decodeText(bytes: Uint8Array): string {
+/** The encoding of a text file. Bytes that are neither UTF-16 nor UTF-8 are Windows-1252, which has Latin-1 in it, the encoding of Java's properties files. */
+export function detectEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' | 'windows-1252' {
   const utf16 = utf16OfText(bytes)
-  if (utf16 !== null) return new TextDecoder(utf16).decode(bytes)
+  if (utf16 !== null) return utf16
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
+    new TextDecoder('utf-8', { fatal: true }).decode(bytes)
+    return 'utf-8'
   } catch {
-    return new TextDecoder('windows-1252').decode(bytes)
+    return 'windows-1252'
   }
+}
+
+/** Decodes a text file as people save it, without its byte order mark. */
+export function decodeText(bytes: Uint8Array, encoding = detectEncoding(bytes)): string {
+  return new TextDecoder(encoding).decode(bytes)
+}
+
+/** Splits text at LF, CR LF and CR. Any line may begin with a byte order mark, because files get concatenated; it is left out. */
+export function textLines(text: string): string[] {
+  return text.split(/\r\n|\n|\r/).map((line) => line.replace(/^\uFEFF+/, ''))
 }
 
 /** Truncates an untrusted string for retention, without splitting a character. */

@@ -1,4 +1,4 @@
-import { decodeText } from './encodings.ts'
+import { decodeText, textLines } from './encodings.ts'
 
 /** One setting of a properties file, with its first line. */
 export interface Property {
@@ -16,9 +16,10 @@ export interface Property {
  * recognised ({@link decodeText}).
  */
 export function parseProperties(source: string | Uint8Array): readonly Property[] {
-  return logicalLines(typeof source === 'string' ? source.replace(/^\uFEFF/, '') : decodeText(source)).map(
-    ({ content, line }) => ({ ...splitKey(content), line }),
-  )
+  return logicalLines(typeof source === 'string' ? source : decodeText(source)).map(({ content, line }) => ({
+    ...splitKey(content),
+    line,
+  }))
 }
 
 /**
@@ -37,7 +38,7 @@ export function propertyText(value: string): string {
 
 function logicalLines(text: string): { content: string; line: number }[] {
   const found: { content: string; line: number }[] = []
-  const lines = text.split(/\r\n|\n|\r/)
+  const lines = textLines(text)
   for (let at = 0; at < lines.length; at++) {
     const line = at + 1
     let content = (lines[at] as string).replace(/^[ \t\f]+/, '')

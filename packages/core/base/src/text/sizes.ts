@@ -30,8 +30,20 @@ const SIZES: Readonly<Record<string, number>> = {
   tib: 2 ** 40,
 }
 
-/** Reads a size such as `50MB`, `50 MiB` or `50000000`. Returns NaN for any other text. */
+/** Why the unit of a size such as `1G` or `100Mb` could mean two things; null if it cannot. */
+export function sizeAmbiguity(text: string): { readonly problem: string; readonly fix: string } | null {
+  const [, count, unit] = /^([\d.]+)\s*([kmgt]|[KMGT]b?)$/.exec(text.trim()) ?? []
+  if (unit === undefined) return null
+  const start = `${count}${unit.charAt(0).toUpperCase()}`
+  return {
+    problem: `could mean ${unit.endsWith('b') ? 'bits or bytes' : 'powers of 1000 or of 1024'}`,
+    fix: `Write ${start}B or ${start}iB.`,
+  }
+}
+
+/** Reads a size such as `50MB`, `50 MiB` or `50000000`. Returns NaN for other or ambiguous text. */
 export function sizeIn(text: string): number {
+  if (sizeAmbiguity(text) !== null) return Number.NaN
   const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim()) ?? []
   return number === '' ? Number.NaN : Math.floor(Number(number) * (SIZES[unit.toLowerCase()] ?? Number.NaN))
 }

@@ -12,6 +12,7 @@ import { argumentsOf, changeOptions, either, limits as limitFields, OPTIONS, opt
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { all, changed, type Outcome, outcomeOf } from './outcomes.ts'
 import type { ChangeOptions } from './topics.ts'
+import { convertUnits } from './units.ts'
 
 const { flag, listOf, objectOf, oneOf, optional, orNull, text, valuesOf } = argument
 
@@ -60,7 +61,7 @@ const SOURCES = [
 /** Where the value of a setting was set; `topic`: for this topic. */
 export type ConfigSource = (typeof SOURCES)[number]
 
-/** The new value of a setting; null restores the default. `append` and `subtract` change a setting that is a list. */
+/** The new value of a setting, which may have a unit, as in `7d` or `10GB`; null restores the default. `append` and `subtract` change a setting that is a list. */
 export type ConfigChange = string | null | { readonly append: string } | { readonly subtract: string }
 
 /** New values for settings of a resource. Either all changes of a resource are applied or none. */
@@ -172,12 +173,13 @@ const APPEND = 2
 const SUBTRACT = 3
 
 /** Every change is idempotent: a value that is already in a list is not appended again. */
-export function alterConfigs(
+export async function alterConfigs(
   call: AdminCall,
   resources: readonly ConfigChanges[],
   validateOnly = false,
 ): Promise<readonly Outcome<void>[]> {
-  return call.each('settings', resources, (open) =>
+  const converted = resources.map((one) => ({ ...one, changes: convertUnits(one.changes, textOf(one)) }))
+  return call.each('settings', converted, (open) =>
     byBroker(open, async (broker, asked) => {
       const request = {
         resources: asked.map((one) => ({

@@ -1,4 +1,4 @@
-import { argument } from '@millrace/base'
+import { argument, sizeIn } from '@millrace/base'
 import { AlterClientQuotasApi, DescribeClientQuotasApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
@@ -22,10 +22,10 @@ export interface ClientQuotas {
   readonly quotas: Readonly<Record<string, number>>
 }
 
-/** New quotas of an entity; null removes one. */
+/** New quotas of an entity; null removes one. A byte rate may be a size, such as `10MB`. */
 export interface QuotaChange {
   readonly entity: QuotaEntity
-  readonly quotas: Readonly<Record<string, number | null>>
+  readonly quotas: Readonly<Record<string, number | string | null>>
 }
 
 /** Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless `strict` is set. */
@@ -81,7 +81,11 @@ export class QuotaAdmin {
         const { entries } = await call.toController(AlterClientQuotasApi, {
           entries: open.map(({ entity, quotas }) => ({
             entity: parts(entity),
-            ops: Object.entries(quotas).map(([key, value]) => ({ key, value: value ?? 0, remove: value === null })),
+            ops: Object.entries(quotas).map(([key, value]) => ({
+              key,
+              value: typeof value === 'string' ? sizeIn(value) : (value ?? 0),
+              remove: value === null,
+            })),
           })),
           validateOnly: options.validateOnly ?? false,
         })
@@ -130,13 +134,20 @@ const filterKind = objectOf<QuotaFilter>('a filter', {
   ip: wantedPart,
   strict: optional(flag),
 })
+const size: argument.Kind = {
+  expected: 'a size',
+  fits: (value) => typeof value === 'string' && /b$/i.test(value) && sizeIn(value) >= 0,
+}
 const change = objectOf<QuotaChange>('an object with entity and quotas', {
   entity: objectOf<QuotaEntity>('an object such as { user }', {
     user: entityPart,
     clientId: entityPart,
     ip: entityPart,
   }),
-  quotas: valuesOf(orNull(numberFrom(0)), 'an object of quotas'),
+  quotas: valuesOf(
+    orNull(either('a non-negative number, or a size such as "10MB"', numberFrom(0), size)),
+    'an object of quotas',
+  ),
 })
 
 const QUOTAS = {

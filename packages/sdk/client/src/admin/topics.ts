@@ -13,6 +13,7 @@ import { ConnectionError, KafkaError } from '../errors.ts'
 import { before, retrying } from '../retry.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { changed, type Outcome, outcomeOf } from './outcomes.ts'
+import { convertUnits } from './units.ts'
 
 /** A topic to be created. */
 export interface NewTopic {
@@ -56,7 +57,11 @@ export async function createTopics(
   }
   const isDone = async ({ code }: KafkaError, topic: NewTopic): Promise<boolean> =>
     !validateOnly && code === ErrorCode.TOPIC_ALREADY_EXISTS && !(await hasOtherPartitions(call, topic))
-  const outcomes = await call.change('creation of topics', topics, attempt, isDone)
+  const converted = topics.map((one): NewTopic => ({
+    ...one,
+    configs: convertUnits(one.configs ?? {}, `topic ${one.name}`),
+  }))
+  const outcomes = await call.change('creation of topics', converted, attempt, isDone)
   const created = topics.filter((_, at) => !(outcomes[at] instanceof Error))
   if (!validateOnly) await waitForPropagation(call, new Map(created.map(({ name }) => [name, 1])))
   return outcomes

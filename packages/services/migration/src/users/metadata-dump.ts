@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs'
-import { MillraceError } from '@millrace/base'
+import { MillraceError, textLines, utf16OfText } from '@millrace/base'
 import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
 
 /** What the metadata log of a cluster says at its end about users with SCRAM. */
@@ -91,12 +91,15 @@ async function* linesOf(file: string): AsyncGenerator<string, void, undefined> {
   let decoder: InstanceType<typeof TextDecoder> | null = null
   let rest = ''
   for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
-    decoder ??= new TextDecoder(chunk[0] === 0xff ? 'utf-16le' : chunk[0] === 0xfe ? 'utf-16be' : 'utf-8')
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
-    rest = lines.pop() ?? ''
+    decoder ??= new TextDecoder(utf16OfText(chunk) ?? 'utf-8')
+    const text = rest + decoder.decode(chunk, { stream: true })
+    // The next chunk may begin with the LF of a CR LF.
+    const end = text.endsWith('\r') ? text.length - 1 : text.length
+    const lines = textLines(text.slice(0, end))
+    rest = (lines.pop() ?? '') + text.slice(end)
     yield* lines
   }
-  yield rest
+  yield* textLines(rest)
 }
 
 function usersIn(parts: readonly Part[]): DumpedUsers {

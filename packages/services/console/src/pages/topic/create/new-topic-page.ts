@@ -63,7 +63,7 @@ function typedIn(given: Readonly<Record<string, string | undefined>>): Typed {
 function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopic {
   const retention = kept === '' ? null : settingValue('retention.ms', kept)
   if (typeof retention === 'object' && retention !== null)
-    throw new Refusal(400, `${kept} is not an integer number of milliseconds.`, 'Enter a duration such as 7 days.')
+    throw new Refusal(400, `${kept} ${retention.problem}.`, retention.fix)
   return {
     name,
     ...(partitions !== '' && { partitions: integerIn('Partitions', partitions, MAX_PARTITIONS) }),

@@ -22,8 +22,7 @@ export async function settingPanel(setting: ConfigEntry, options: PanelOptions):
   const typed = query['to']?.trim() ?? ''
   if (!isReset && typed === '') return questionOf(setting, options, null)
   const to = isReset ? null : settingValue(setting.name, typed)
-  if (to !== null && typeof to === 'object')
-    return questionOf(setting, options, `${typed} is not an integer number of ${to.unit}.`)
+  if (to !== null && typeof to === 'object') return questionOf(setting, options, `${typed} ${to.problem}. ${to.fix}`)
   return previewOf(setting, to, options)
 }
 

@@ -1,8 +1,6 @@
-import { countOf, durationText, sizeText } from '@millrace/base'
+import { countOf, quantityText } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 
-/** Kafka uses larger values to mean unlimited. */
-const NO_LIMIT = 2 ** 62
 const UNITS: readonly (readonly [ending: string, ms: number])[] = [
   ['.hours', 3_600_000],
   ['.minutes', 60_000],
@@ -13,15 +11,7 @@ const UNITS: readonly (readonly [ending: string, ms: number])[] = [
 export function settingText(name: string, value: string | null): string {
   if (value === null) return 'hidden'
   if (value === '') return 'empty'
-  const number = Number(value)
-  const isTime = name.endsWith('.ms')
-  const isSize = name.endsWith('.bytes')
-  if ((isTime || isSize) && Number.isFinite(number)) {
-    if (number >= NO_LIMIT || number === -1) return 'no limit'
-    // With -2 the local copies are kept as long as those in tiered storage.
-    if (number >= 0) return isTime ? durationText(number) : sizeText(number)
-  }
-  return name === 'compression.type' && value === 'producer' ? 'as the producer' : value
+  return name === 'compression.type' && value === 'producer' ? 'as the producer' : (quantityText(name, value) ?? value)
 }
 
 /** The value that the topic would inherit without an override, in the unit of its name. Null if the cluster does not report it. */
