@@ -42,3 +42,47 @@ it('follows a file that is rotated or truncated', async () => {
   writeFileSync(file, 'short\n')
   expect(await take(run, 1)).toEqual(['short'])
 })
+
+const ENCODINGS = {
+  'UTF-8': (text: string) => Buffer.from(text),
+  'UTF-16LE': (text: string) => Buffer.from(text, 'utf16le'),
+  'UTF-16BE': (text: string) => Buffer.from(text, 'utf16le').swap16(),
+}
+
+const startAt = (position: number): Promise<SourceRun> =>
+  runSource(
+    fileSource,
+    { file, topic: 'lines' },
+    { offsets: [{ sourcePartition: { filename: file }, sourceOffset: { position } }] },
+  )
+
+it.each(Object.entries(ENCODINGS))(
+  'reads %s with every line end, also after a restart within CR LF',
+  async (_, encode) => {
+    // In UTF-16, the last line has the bytes of LF and CR.
+    const lines = ['Anna', '', 'Zoë 😀', '上不']
+    for (const mark of ['', '\uFEFF'])
+      for (const end of ['\n', '\r\n', '\r']) {
+        writeFileSync(file, encode(mark + lines.join(end) + end))
+        for (const read of ['', `${mark}Anna${end.charAt(0)}`, `${mark}Anna${end}`]) {
+          await using run = await startAt(encode(read).length)
+          const rest = read === '' ? lines : lines.slice(1)
+          expect(await take(run, rest.length)).toEqual(rest)
+        }
+      }
+  },
+)
+
+it('continues from an offset in the middle of a UTF-16 line end', async () => {
+  writeFileSync(file, '\uFEFFa\nb\n', 'utf16le')
+  await using run = await startAt(5)
+  expect(await take(run, 1)).toEqual(['b'])
+})
+
+it('reads Windows-1252, and a CR LF that is written in two parts', async () => {
+  writeFileSync(file, 'Zoë \x80\r', 'latin1')
+  await using run = await startAt(0)
+  expect(await take(run, 1)).toEqual(['Zoë €'])
+  appendFileSync(file, '\nnext\r\n')
+  expect(await take(run, 1)).toEqual(['next'])
+})

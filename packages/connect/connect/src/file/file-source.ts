@@ -4,6 +4,7 @@ import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts
 import { pause } from '../pause.ts'
 import type { SourcePosition, SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
+import { HEAD_BYTES, LineDecoder } from './line-decoder.ts'
 
 const CONFIG = {
   file: { type: 'STRING', importance: 'HIGH', doc: 'The file to read. New lines are read as they are written.' },
@@ -21,8 +22,9 @@ const POLL_MS = 250
 const CHUNK_BYTES = 64 * 1024
 /** No broker accepts a larger record. */
 const MAX_LINE_BYTES = 100 * 2 ** 20
-const NEWLINE = 0x0a
-const RETURN = 0x0d
+/** The end of the previous line stays in the buffer, because the LF of a CR LF may be written later. */
+const LOOKBEHIND_BYTES = 2
+const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 
 /** Reads the lines of a text file, and continues as the file grows, is truncated or is replaced. Its offsets are those of Kafka's FileStreamSource. */
 export const fileSource: SourceConnector<typeof CONFIG> = {
@@ -43,9 +45,21 @@ export const fileSource: SourceConnector<typeof CONFIG> = {
 class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private context!: SourceContext<ConfigOf<typeof CONFIG>>
   private file: FileHandle | null = null
-  /** What was read from the file and not returned yet; its first byte is at `position` of the file. */
+  /** The first bytes of the file. */
+  private head = Buffer.alloc(0)
+  /** What was read from the file, from `bufferStart` on. */
   private buffer = Buffer.alloc(0)
+  /** Where the next line begins. */
   private position = 0
+  private hasWindows1252 = false
+
+  private get bufferStart(): number {
+    return Math.max(0, this.position - LOOKBEHIND_BYTES)
+  }
+
+  private get readEnd(): number {
+    return Math.max(this.position, this.bufferStart + this.buffer.length)
+  }
 
   async start(context: SourceContext<ConfigOf<typeof CONFIG>>): Promise<void> {
     this.context = context
@@ -71,7 +85,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private async isReplaced(): Promise<boolean> {
     if (this.file === null) return false
     const opened = await this.file.stat({ bigint: true })
-    if (opened.isFile() && opened.size < this.position + this.buffer.length) return true
+    if (opened.isFile() && opened.size < this.readEnd) return true
     const named = await stat(this.context.config.file, { bigint: true }).catch(() => null)
     // While the new file is empty, its writer may still use the old one.
     return named !== null && named.size > 0 && (named.ino !== opened.ino || named.dev !== opened.dev)
@@ -79,12 +93,14 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
 
   private async restart(): Promise<SourcePosition> {
     const { file: filename } = this.context.config
-    const fields = { file: filename, position: this.position, bytesWithoutNewline: this.buffer.length }
+    const fields = { file: filename, position: this.position, bytesWithoutNewline: this.readEnd - this.position }
     this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
     await this.file?.close()
     this.file = null
     this.buffer = Buffer.alloc(0)
+    this.head = Buffer.alloc(0)
     this.position = 0
+    this.hasWindows1252 = false
     return { sourcePartition: { filename }, sourceOffset: { position: 0 } }
   }
 
@@ -103,33 +119,41 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
       throw new Error(
         `${path} has a line with more than 100 MiB, which no broker accepts. Split it, or name another file.`,
       )
-    const end = this.position + length
+    const end = this.bufferStart + length
     // A long line is copied with each part that is read, so the parts grow with it.
     const size = Math.max(CHUNK_BYTES, length)
     const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
-    this.context.status(`reading ${path} at byte ${end + bytesRead}`)
+    if (this.head.length < HEAD_BYTES) {
+      const head = await this.file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0)
+      this.head = head.buffer.subarray(0, head.bytesRead)
+    }
+    this.context.status(`reading ${path} at byte ${this.readEnd}${this.hasWindows1252 ? `; ${NOT_UTF_8}` : ''}`)
     return bytesRead > 0
   }
 
   /** The complete lines that were read. */
   private lines(): readonly SourceRecord[] {
     const { topic, file: filename, 'batch.size': most } = this.context.config
+    const { bufferStart } = this
+    const decoder = new LineDecoder(this.head)
     const records: SourceRecord[] = []
-    let start = 0
-    for (let end = this.buffer.indexOf(NEWLINE); end >= 0 && records.length < most;) {
-      const text = this.buffer.toString('utf8', start, this.buffer[end - 1] === RETURN && end > start ? end - 1 : end)
-      start = end + 1
+    while (records.length < most) {
+      // An offset of Kafka's connector or of an earlier release can be in the middle of a UTF-16 line end.
+      const line = decoder.line(this.buffer, this.position + (this.position % decoder.unitBytes) - bufferStart)
+      if (line === null) break
+      if (line.isWindows1252 && !this.hasWindows1252)
+        this.context.log.warn({ file: filename, position: this.position }, NOT_UTF_8)
+      this.hasWindows1252 ||= line.isWindows1252
+      this.position = bufferStart + line.next
       records.push({
         topic,
-        value: { schema: STRING, value: text },
+        value: { schema: STRING, value: line.text },
         sourcePartition: { filename },
-        sourceOffset: { position: this.position + start },
+        sourceOffset: { position: this.position },
       })
-      end = this.buffer.indexOf(NEWLINE, start)
     }
-    this.position += start
-    this.buffer = this.buffer.subarray(start)
+    this.buffer = this.buffer.subarray(this.bufferStart - bufferStart)
     return records
   }
 }
