@@ -2,6 +2,7 @@ import {
   COPIED_FROM,
   type Data,
   encodeValue,
+  NOTHING,
   type Properties,
   type RecordToPut,
   runSink,
@@ -74,6 +75,42 @@ it.each(seeds(3).flatMap((seed) => FORMATS.map((format) => [format, seed] as con
   },
 )
 
+it.each(seeds(2).flatMap((seed) => ['AvroFormat', 'JsonFormat'].map((format) => [format, seed] as const)))(
+  'restores tombstones and records without a key in their order from %s: seed %i',
+  async (format, seed) => {
+    const random = new RandomData(seed)
+    const rows = [random.struct(), random.struct()]
+    const value = (): Data =>
+      random.pick([...rows.map((row) => sample(row)), NOTHING, { schema: rows[0]!, value: null }])
+    const records = Array.from({ length: 40 }, (_, at) => ({
+      topic: 'orders',
+      key: random.draw(0, 5) === 0 ? NOTHING : { schema: STRING, value: `k${at}` },
+      value: at === 0 ? NOTHING : value(),
+    }))
+    const restored = await backUpAndRestore(records, {
+      ...BACKUP,
+      'format.class': format,
+      'behavior.on.null.values': 'keep',
+    })
+    const form = (data: Data): unknown =>
+      data.value === null ? null : (format === 'JsonFormat' ? asJson : comparable)(data)
+    expect(restored.map((one) => [one.key!, one.value].map(form))).toEqual(
+      records.map((one) => [one.key, one.value].map(form)),
+    )
+    expect(restored.filter((one) => one.value.schema?.optional === true)).toEqual([])
+  },
+)
+
+it('warns of tombstones that it cannot restore', async () => {
+  await using server = await S3Server.start()
+  server.put('topics/orders/partition=0/orders+0+0000000000.json', Buffer.from('1\n'))
+  server.put('topics/orders/tombstone/orders+0+0000000001.keys.json', Buffer.from('"a"\n'))
+  const events: string[] = []
+  await using source = await runSource(s3Source, server.config, { log: (_, event) => void events.push(event) })
+  await source.take(1)
+  expect(events).toContainEqual(expect.stringContaining('deleted keys reappear'))
+})
+
 const struct = (...fields: NonNullable<Schema['fields']>): Schema => ({ type: 'struct', fields })
 
 it('keeps a dotted name apart from a nested field in Parquet', async () => {
@@ -102,8 +139,8 @@ it(`restores the keys, values and headers of a topic byte for byte: seed ${SEED}
     await using server = await S3Server.start()
     const records = seeds(60).map(() => ({
       topic,
-      key: random.bytes(),
-      value: random.bytes(),
+      key: random.draw(0, 5) === 0 ? null : random.bytes(),
+      value: random.draw(0, 3) === 0 ? null : random.bytes(),
       headers: random.list(header),
     }))
     await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
@@ -113,6 +150,7 @@ it(`restores the keys, values and headers of a topic byte for byte: seed ${SEED}
       ...BACKUP,
       'connector.class': 's3-sink',
       topics: topic,
+      'behavior.on.null.values': 'keep',
       'format.class': 'AvroFormat',
       'headers.format.class': topic,
       'header.converter': random.pick(['SimpleHeaderConverter', 'StringConverter', 'ByteArrayConverter']),

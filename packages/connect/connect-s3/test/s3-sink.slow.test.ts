@@ -508,6 +508,8 @@ describe('the S3 sink', () => {
     [{ 'partitioner.class': 'TimeBasedPartitioner' }, /TimeBasedPartitioner needs path.format/],
     [{ timezone: 'Mars/Base' }, /There is no time zone Mars/],
     [{ 'timestamp.extractor': 'Moon' }, /There is no timestamp.extractor Moon/],
+    [{ 'behavior.on.null.values': 'keep' }, /needs store.kafka.keys=true/],
+    [{ 'behavior.on.null.values': 'keep', 'format.class': 'ParquetFormat' }, /can store a null/],
     [{ 'behavior.on.null.values': 'write' }, /needs store.kafka.keys=true/],
     [{ 'store.kafka.keys': 'true', 'keys.format.class': 'XmlFormat' }, /There is no format XmlFormat/],
     [

@@ -32,16 +32,25 @@ interface Layout {
 }
 
 /** Avro's object container files. The schema is in the file. */
-export function avroFormat(codec: (typeof AVRO_CODECS)[number], rule: NullRule): Format {
+export function avroFormat(
+  codec: (typeof AVRO_CODECS)[number],
+  rule: NullRule,
+  { storesNull }: { readonly storesNull: boolean },
+): Format {
   const types = avroTypes(avsc, false)
   const layouts = new WeakMap<Schema, Layout>()
   const layoutOf = (schema: Schema): Layout => {
-    const avro = avroSchemaOf({ ...schema, optional: false })
-    return { avro, type: types.parse(avro, types.newRegistry()), convert: (value) => toAvro(schema, value, rule) }
+    const avro = avroSchemaOf({ ...schema, optional: storesNull })
+    return {
+      avro,
+      type: types.parse(avro, types.newRegistry()),
+      convert: (value) => (value === null ? null : toAvro(schema, value, rule)),
+    }
   }
   return {
     extension: '.avro',
     hasSchema: true,
+    storesNull,
     encoder(schema) {
       if (schema === null)
         throw new Error(

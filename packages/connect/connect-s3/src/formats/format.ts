@@ -1,5 +1,12 @@
 import type { Data, Schema } from '@millrace/connect'
 
+const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
+
+/** A null key or value. A file needs a schema even if the converter gives none for a null. */
+export function storedNull({ hasSchema }: Format, schema: Schema | null): Data {
+  return { schema: schema ?? (hasSchema ? OPTIONAL_BYTES : null), value: null }
+}
+
 /** Turns records into the bytes of one file. */
 export interface Encoder {
   /** The approximate memory used by the records that were added since the last `encode`. */
@@ -26,6 +33,8 @@ export interface Format {
   readonly hasSchema: boolean
   /** Whether each record must be a struct, as a row of a table. Default: no. */
   readonly needsStructs?: boolean
+  /** Whether a whole record can be null, in a file of any schema. Default: no. */
+  readonly storesNull?: boolean
   /** A new file. Its records all have this schema; null for records without one. */
   encoder(schema: Schema | null): Encoder
 }

@@ -15,9 +15,10 @@ const GZIP_BLOCK_BYTES = 1 << 20
 export function jsonFormat(options: TextOptions & Partial<ValueRules>): Format {
   const { numericDecimals = false, nullIsDefault = false } = options
   const rules: ValueRules = { numericDecimals, nullIsDefault }
-  const text = ({ schema, value }: Data): string => `${encodeValue(schema, value, rules)}\n`
+  const text = ({ schema, value }: Data): string =>
+    value === null ? 'null\n' : `${encodeValue(schema, value, rules)}\n`
   const extension = `.json${gzipExtension(options)}`
-  return { extension, hasSchema: false, encoder: () => new JsonEncoder(text, options) }
+  return { extension, hasSchema: false, storesNull: true, encoder: () => new JsonEncoder(text, options) }
 }
 
 /** The bytes of each record, with a separator after it. */

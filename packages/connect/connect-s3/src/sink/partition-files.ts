@@ -1,5 +1,5 @@
 import { type Data, isTombstone, type Schema, type SinkRecord, type TopicPartition } from '@millrace/connect'
-import type { Format } from '../formats/format.ts'
+import { type Format, storedNull } from '../formats/format.ts'
 import { objectName } from '../object-names.ts'
 import type { Archive } from './archive.ts'
 import type { SinkConfig } from './sink-config.ts'
@@ -95,7 +95,7 @@ export class PartitionFiles {
 
   /** The directory of a record, below that of its topic. Throws if the record lacks what determines it. */
   directoryOf(record: SinkRecord, timeMs = this.parts.timeOf(record)): Directory {
-    return isTombstone(record) ? this.tombstones : this.parts.partitioner(record, timeMs)
+    return this.isKeyOnly(record) ? this.tombstones : this.parts.partitioner(record, timeMs)
   }
 
   /** Throws, and takes nothing, if the record cannot be stored. */
@@ -186,7 +186,11 @@ export class PartitionFiles {
     await Promise.allSettled(objects.map((one) => one.abandon()))
   }
 
-  /** Tombstones have their own directory, because they have no file of values. */
+  private isKeyOnly(record: SinkRecord): boolean {
+    return isTombstone(record) && this.parts.config['behavior.on.null.values'] !== 'keep'
+  }
+
+  /** The directory of the tombstones that are in no file of values. */
   private get tombstones(): Directory {
     return { path: this.parts.config['tombstone.encoded.partition'] }
   }
@@ -198,7 +202,7 @@ export class PartitionFiles {
     const own = known ?? this.begin(open, path, { parts, record })
     own.add(parts, record.offset)
     if (known === undefined) open.directories.set(path, [...objects, own])
-    if (!isTombstone(record)) open.newest.set(path, parts[0]?.schema ?? null)
+    if (!this.isKeyOnly(record)) open.newest.set(path, parts[0]?.schema ?? null)
     open.records++
   }
 
@@ -209,17 +213,20 @@ export class PartitionFiles {
       const schema = given === null ? null : schemas.find(given)
       return { ...part, data: { schema, value }, schema: part.format.hasSchema ? schema : null }
     })
-    if (isTombstone(record)) return parts
-    const data = this.inSchemaOf(open, path, record.value)
+    if (this.isKeyOnly(record)) return parts
+    const data = this.inSchemaOf(open, path, record)
     return [{ suffix: '', format, data, schema: data.schema }, ...parts]
   }
 
   /** The value with the schema by which it is written. */
-  private inSchemaOf(open: Generation, path: string, { schema: given, value }: Data): Data {
-    if (given === null) return { schema: null, value }
-    const schema = this.parts.schemas.find(given)
+  private inSchemaOf(open: Generation, path: string, record: SinkRecord): Data {
+    const { schema: given, value } = record.value
+    const schema = given && this.parts.schemas.find(given)
     const newest = open.newest.get(path) ?? null
-    if (newest === null || !fits(schema, newest, this.parts.config['schema.compatibility'])) return { schema, value }
+    // A tombstone joins the object of the record before it, because the order across objects can be lost.
+    if (isTombstone(record)) return storedNull(this.parts.format, open.newest.has(path) ? newest : schema)
+    if (schema === null || newest === null || !fits(schema, newest, this.parts.config['schema.compatibility']))
+      return { schema, value }
     return { schema: newest, value: projected({ schema, value }, newest) }
   }
 

@@ -1,5 +1,5 @@
 import type { Data, Schema, SinkRecord } from '@millrace/connect'
-import type { Format } from '../formats/format.ts'
+import { type Format, storedNull } from '../formats/format.ts'
 import { STORED_HEADERS, storeHeader } from '../stored-headers.ts'
 import { formatNamed, type SinkConfig } from './sink-config.ts'
 
@@ -30,9 +30,11 @@ function keyPart(format: Format): PartBeside {
     suffix: '.keys',
     format,
     dataOf({ key }) {
-      // JSON has null.
-      if (key.value !== null || format.extension.startsWith('.json')) return within(key)
-      throw new Error('The record has no key. Set keys.format.class=JsonFormat to store such records, too.')
+      if (key.value !== null) return within(key)
+      if (format.storesNull === true) return storedNull(format, key.schema)
+      throw new Error(
+        'The record has no key. Set keys.format.class=JsonFormat to store such records, or for a backup, AvroFormat with behavior.on.null.values=keep.',
+      )
     },
   }
 }

@@ -195,7 +195,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     if (isTombstone(record) && behavior === 'ignore') return null
     if (isTombstone(record) && behavior === 'fail')
       return new Error(
-        'The record has no value. Set behavior.on.null.values=ignore to skip such records, or write to store their keys.',
+        'The record has no value. Set behavior.on.null.values=ignore to skip such records, keep to back them up, or write to store only their keys.',
       )
     try {
       files.add(record)

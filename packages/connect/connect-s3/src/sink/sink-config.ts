@@ -42,10 +42,10 @@ const ROTATION_KEYS = {
   'behavior.on.null.values': {
     type: 'STRING',
     default: 'fail',
-    oneOf: ['fail', 'ignore', 'write'],
+    oneOf: ['fail', 'ignore', 'write', 'keep'],
     importance: 'LOW',
     group: 'Objects',
-    doc: 'How to handle records with a null value: fail the task (fail), skip them (ignore), or store their keys in the directory tombstone.encoded.partition (write), which requires store.kafka.keys.',
+    doc: 'How to handle records with a null value: fail the task (fail), skip them (ignore), store them among the other values so that they can be restored (keep), or store only their keys in the directory tombstone.encoded.partition (write). The last two require store.kafka.keys.',
   },
 } as const satisfies ConfigKeys
 
@@ -297,7 +297,9 @@ export function formatNamed(
     case 'JsonFormat':
       return jsonFormat({ ...rule, gzipLevel, numericDecimals: config['json.decimal.format'] === 'NUMERIC' })
     case 'AvroFormat':
-      return avroFormat(config['avro.codec'], rule)
+      return avroFormat(config['avro.codec'], rule, {
+        storesNull: config['behavior.on.null.values'] === 'keep' && setting !== 'headers.format.class',
+      })
     case 'ParquetFormat':
       return parquetFormat(config['parquet.codec'], rule)
     case 'ByteArrayFormat': {

@@ -28,11 +28,17 @@ export function sinkProblems(config: SinkConfig): readonly ConfigProblem[] {
 
 function partProblems(config: SinkConfig): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
-  if (config['behavior.on.null.values'] === 'write' && !config['store.kafka.keys'])
+  const behavior = config['behavior.on.null.values']
+  if (behavior === 'keep' && !/(?:Avro|Json)Format$/.test(config['format.class']))
     problems.push({
       key: 'behavior.on.null.values',
       message:
-        'behavior.on.null.values=write stores the keys of records without a value. It needs store.kafka.keys=true.',
+        'behavior.on.null.values=keep needs a format that can store a null. Set format.class to AvroFormat or JsonFormat.',
+    })
+  if ((behavior === 'write' || behavior === 'keep') && !config['store.kafka.keys'])
+    problems.push({
+      key: 'behavior.on.null.values',
+      message: `behavior.on.null.values=${behavior} stores the keys of records without a value. It needs store.kafka.keys=true.`,
     })
   if (config['store.kafka.headers'] && config['headers.format.class'].endsWith('ByteArrayFormat'))
     problems.push({

@@ -41,10 +41,12 @@ export const readAvro: Reader = async function* (file) {
   const decompressed = CODECS[codec]
   if (decompressed === undefined) throw new Error(`its compression, ${codec}, is not supported`)
   const avro = header.get('avro.schema')?.toString() ?? ''
-  const [schema, type] = [
+  const [stored, type] = [
     schemaOfAvro(parseExactly(avro) as AvroSchema),
     types.parse(JSON.parse(avro), types.newRegistry()),
   ]
+  // The sink allows null only for tombstones and missing keys. The records keep their schema in a registry.
+  const schema = file.isOfSink && stored.optional === true ? { ...stored, optional: false } : stored
   while (await bytes.hasMore()) {
     const count = await bytes.long()
     const block = unpacked(await bytes.take(await bytes.long()), decompressed, file.limits)

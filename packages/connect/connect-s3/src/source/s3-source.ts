@@ -67,6 +67,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   /** The offsets that were returned and are not committed yet. */
   private readonly read = new Map<string, ObjectOffset>()
   private nextSearchMs = 0
+  private hasWarnedOfTombstones = false
   /** When archived objects are retried. */
   private readonly archived = new Map<string, number>()
   /** The error that ended the last batch early. */
@@ -142,7 +143,22 @@ class S3SourceTask implements SourceTask<SourceConfig> {
         if (!isArchived && (offset?.complete !== true || offset.etag !== object.etag)) found.push(object)
       }
     this.removals = await this.removed.after(keys)
+    this.warnOfTombstones(keys)
     return inOrder(found)
+  }
+
+  /** These objects do not have the positions of their tombstones, and one in a wrong position would delete a later value. */
+  private warnOfTombstones(keys: ReadonlySet<string>): void {
+    const { mode, 'directory.delim': slash } = this.context.config
+    if (mode === 'GENERIC' || this.hasWarnedOfTombstones) return
+    const key = keys.values().find((one) => one.includes('.keys.') && one.split(slash).at(-2) === 'tombstone')
+    if (key === undefined) return
+    this.hasWarnedOfTombstones = true
+    const fix = 'back up the topic with behavior.on.null.values=keep'
+    this.context.log.warn(
+      { key, fix },
+      'tombstones in a directory of their own are not restored: deleted keys reappear',
+    )
   }
 
   private async offsetOf(key: string): Promise<ObjectOffset | null> {
