@@ -45,9 +45,10 @@ export function objectName(
 /** Null for an object that does not have the values of records of the sink. */
 export function nameIn(key: string, { 'directory.delim': slash, 'file.delim': plus }: Delimiters): ObjectName | null {
   const name = key.slice(key.lastIndexOf(slash) + slash.length).split(plus)
-  const found = /^(\d+)(?:\.([0-9a-f]{8}))?\.(?!(?:keys|headers)\.)/.exec(name.at(-1) ?? '')
+  const found = /^(\d+)(?:\.([0-9a-f]{8}))?\.(keys\.|headers\.)?/.exec(name.at(-1) ?? '')
   const partition = name.at(-2) ?? ''
   if (name.length < 3 || !/^\d+$/.test(partition) || found === null) return null
-  const [, offset, mark = ''] = found
+  const [, offset, mark = '', part] = found
+  if (part !== undefined) return null
   return { topic: name.slice(0, -2).join(plus), partition: Number(partition), offset: Number(offset), mark }
 }

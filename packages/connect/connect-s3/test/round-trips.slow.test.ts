@@ -81,7 +81,7 @@ it.each(seeds(2).flatMap((seed) => ['AvroFormat', 'JsonFormat'].map((format) => 
     const random = new RandomData(seed)
     const rows = [random.struct(), random.struct()]
     const value = (): Data =>
-      random.pick([...rows.map((row) => sample(row)), NOTHING, { schema: rows[0]!, value: null }])
+      random.pick([...rows.map((row) => sample(row)), NOTHING, { ...sample(rows[0]!), value: null }])
     const records = Array.from({ length: 40 }, (_, at) => ({
       topic: 'orders',
       key: random.draw(0, 5) === 0 ? NOTHING : { schema: STRING, value: `k${at}` },
@@ -100,6 +100,26 @@ it.each(seeds(2).flatMap((seed) => ['AvroFormat', 'JsonFormat'].map((format) => 
     expect(restored.filter((one) => one.value.schema?.optional === true)).toEqual([])
   },
 )
+
+it('does not restore the keys and headers of a recreated topic as records', async () => {
+  await using server = await S3Server.start()
+  const config = { ...server.config, ...BACKUP, 'format.class': 'AvroFormat', 'flush.size': '1000' }
+  for (const id of ['old', 'new']) {
+    await using sink = await runSink(s3Sink, config, { topics: { orders: { id, partitions: 1 } } })
+    await sink.put([
+      { topic: 'orders', key: { schema: STRING, value: `key-${id}` }, value: { schema: STRING, value: id } },
+    ])
+    await sink.close()
+  }
+  server.put('topics/zones/partition=0/zones+0+0000000000.json', Buffer.from('"last"\n'))
+  await using source = await runSource(s3Source, server.config)
+  const records = await source.take(3)
+  expect(records.map(({ key, value }) => [key?.value, value.value])).toEqual([
+    ['key-old', 'old'],
+    ['key-new', 'new'],
+    [undefined, 'last'],
+  ])
+})
 
 it('warns of tombstones that it cannot restore', async () => {
   await using server = await S3Server.start()

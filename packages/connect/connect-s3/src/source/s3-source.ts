@@ -151,7 +151,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private warnOfTombstones(keys: ReadonlySet<string>): void {
     const { mode, 'directory.delim': slash } = this.context.config
     if (mode === 'GENERIC' || this.hasWarnedOfTombstones) return
-    const key = keys.values().find((one) => one.includes('.keys.') && one.split(slash).at(-2) === 'tombstone')
+    const key = [...keys].find((one) => one.includes('.keys.') && one.split(slash).at(-2) === 'tombstone')
     if (key === undefined) return
     this.hasWarnedOfTombstones = true
     const fix = 'back up the topic with behavior.on.null.values=keep'
