@@ -274,6 +274,65 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     expect((await next.records('plain')).map(({ offset }) => offset)).toEqual([0, 2])
   })
 
+  it.each(['orders', 'newer'])('refuses a point that is much older than the uploads of topic %s', async (topic) => {
+    const site = new Site()
+    const lost = await site.withOrders({ properties: { 'remote.log.snapshot.interval.ms': '100' } })
+    const at = await backUp(lost)
+    const before = site.files('points/**')
+    if (topic === 'newer') await lost.client.admin.createTopic({ name: topic, partitions: 1, configs: TIERED })
+    await upload(lost, topic, ['late'])
+    vi.spyOn(broker(lost).context.world.clock, 'wallMs').mockImplementation(() => Date.now() + 20 * 60_000)
+    await site.snapshot()
+    lost.kill(1)
+    vi.restoreAllMocks()
+    for (const file of site.files('points/**'))
+      if (!before.includes(file)) rmSync(file, { recursive: true, force: true })
+    const next = await site.cluster()
+    expect((await site.restore(next)).stderr).toContain('went on without points')
+    expect(await site.report(next, '--dry-run', '--at', iso(at))).toMatchObject({ pointAt: at })
+    await site.report(next, '--from-snapshot')
+    expect(await valuesOf(next, topic)).toContain('late')
+  })
+
+  it('keeps the segments of an excluded topic that had none at the point', async () => {
+    const site = new Site()
+    const excluded = { partitions: 1, configs: { ...TIERED, 'backup.enable': 'false' } }
+    const lost = await site.cluster({ topics: { excluded } })
+    await backUp(lost)
+    await upload(lost, 'excluded', ['a'])
+    await upload(lost, 'excluded', ['b'])
+    lost.kill(1)
+    const next = await site.cluster()
+    await site.report(next)
+    await upload(next, 'excluded', ['c'])
+    expect(await valuesOf(next, 'excluded')).toEqual(['a', 'b', 'c'])
+  })
+
+  it('refuses older brokers and too few, and accepts writes with fewer replicas', async () => {
+    const site = new Site()
+    const plain = { partitions: 1, configs: { 'min.insync.replicas': '2' } }
+    const lost = await site.cluster({
+      nodes: 3,
+      topics: { plain },
+      properties: { 'remote.log.owner.lease.ms': '2000' },
+    })
+    await send(lost, 'plain', 'a')
+    await backUp(lost)
+    for (const id of [1, 2, 3]) lost.kill(id)
+    const next = await site.cluster()
+    const fewer = ['--max-replication-factor', '1']
+    expect((await site.restore(next)).stderr).toContain(fewer.join(' '))
+    const registration = broker(next).context.image.brokers.get(1) ?? { protocolVersion: 0 }
+    const { protocolVersion } = registration
+    Object.assign(registration, { protocolVersion: 1 })
+    for (const args of [fewer, ['--topic', 'plain']])
+      expect((await site.restore(next, ...args)).stderr).toContain('Upgrade all nodes first')
+    Object.assign(registration, { protocolVersion })
+    await site.report(next, ...fewer)
+    await send(next, 'plain', 'b')
+    expect(await valuesOf(next, 'plain')).toEqual(['a', 'b'])
+  })
+
   it('keeps a retention that was set on single brokers', async () => {
     const site = new Site()
     const lost = await site.withOrders(PLAIN)
@@ -345,7 +404,7 @@ describe('millrace restore --topic', { timeout: 120_000 }, () => {
   it('needs ALTER on the cluster, READ on the old name and CREATE on the new one', async () => {
     const cluster = await new Site().cluster({
       ...PLAIN,
-      properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' },
+      properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true', 'changes.topic.enable': 'true' },
     })
     const { admin } = cluster.client
     await backUp(cluster)
@@ -360,6 +419,10 @@ describe('millrace restore --topic', { timeout: 120_000 }, () => {
     await expect(restore()).rejects.toThrow('to create topic copy')
     await allow('copy', 'create')
     expect(await restore()).toMatchObject({ partitions: [{ endOffset: 0 }] })
+    await allow('__changes', 'read')
+    const audited = async () => (await valuesOf(cluster, '__changes')).filter((one) => one?.includes('RestoreCluster'))
+    await until(async () => (await audited()).length > 0)
+    expect(await audited()).toEqual([expect.stringMatching(/"copy".*"restored.topic","from":null,"to":"plain"/)])
     await admin.acls.create([{ ...onCluster, operation: 'alter', permission: 'deny' }])
     await expect(restore()).rejects.toThrow(/authoriz/i)
     expect(await admin.listRestorePoints()).not.toEqual([])

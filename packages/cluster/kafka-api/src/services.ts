@@ -57,8 +57,8 @@ export interface Restores {
     follow(request: BackUpClusterRequest): BackUpClusterResponse
   }
   knows(restoreId: string): boolean
-  /** Starts the restore unless its ID is known, and returns its state. */
-  follow(request: RestoreClusterRequest): RestoreClusterResponse
+  /** Starts the restore unless its ID is known, and returns its state. `onCreated` is called when the copy of a topic exists, before it has records. */
+  follow(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): RestoreClusterResponse
 }
 
 /** What all listeners of a node share. Quotas are null for internal clients. */

@@ -17,6 +17,7 @@ import {
 import { DecodeError } from '@millrace/codec'
 import { Operation, principalText } from '@millrace/security'
 import { type Access, CLUSTER_DENIED } from '../access/access.ts'
+import { restoredTopicChanges } from '../changes/topic-changes.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Handler, Services } from '../services.ts'
 
@@ -70,7 +71,9 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
     const principal = principalText(exchange.connection.caller.principal)
     services.broker.world.log.info({ principal, ...options }, 'a restore was requested')
   }
-  exchange.respond(restores.follow(request))
+  const onCreated = (pointAt: number): void =>
+    services.changes?.report(exchange, restoredTopicChanges(services.broker, request, pointAt))
+  exchange.respond(restores.follow(request, onCreated))
 }
 
 /**

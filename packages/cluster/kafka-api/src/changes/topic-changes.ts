@@ -16,6 +16,7 @@ import type {
   DeleteTopicsResponse,
   ElectLeadersRequest,
   ElectLeadersResponse,
+  RestoreClusterRequest,
 } from '@millrace/protocol'
 import { type Change, type Describe, differences, type PartitionChange } from './types.ts'
 
@@ -42,10 +43,25 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
     topics.flatMap(({ name, errorCode }): Change[] => {
       const topic = errorCode === ErrorCode.NONE ? image.topicByName(name) : null
       if (topic === null || before.has(topic.id)) return []
-      const configs = image.configs({ kind: 'topic', name })
-      const settings = differences(undefined, new Map([...sizeOf(topic), ...configs]))
-      return [{ type: 'topic', name, id: topic.id, action: 'create', settings }]
+      return [creation(topic, image.configs({ kind: 'topic', name }))]
     })
+}
+
+/** The creation of a topic from a restore point, with its origin. */
+export function restoredTopicChanges(
+  { image }: BrokerContext,
+  request: RestoreClusterRequest,
+  pointAt: number,
+): readonly Change[] {
+  const topic = image.topicByName(request.newName)
+  if (topic === null) return []
+  const origin = Object.entries({ 'restored.topic': request.topic, 'restored.point': new Date(pointAt).toISOString() })
+  return [creation(topic, [...image.configs({ kind: 'topic', name: topic.name }), ...origin])]
+}
+
+function creation(topic: TopicImage, configs: Iterable<[string, string]>): Change {
+  const settings = differences(undefined, new Map([...sizeOf(topic), ...configs]))
+  return { type: 'topic', name: topic.name, id: topic.id, action: 'create', settings }
 }
 
 export const deleteTopicsChanges: Describe<DeleteTopicsRequest, DeleteTopicsResponse> = (request, { image }) => {

@@ -83,7 +83,7 @@ export class NodeTiering implements Restores {
     return this.restores.has(restoreId)
   }
 
-  follow(request: RestoreClusterRequest): RestoreClusterResponse {
+  follow(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): RestoreClusterResponse {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
       // A command that was interrupted and repeated follows the restore that it has started.
@@ -95,7 +95,7 @@ export class NodeTiering implements Restores {
           `A restore with other options is running: ${[...running][0]?.run.progress}.`,
           'Wait until it has ended.',
         )
-      this.restores.set(request.restoreId, (followed ??= this.begin(request)))
+      this.restores.set(request.restoreId, (followed ??= this.begin(request, onCreated)))
       // A running restore keeps its first ID.
       for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
         if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
@@ -118,10 +118,10 @@ export class NodeTiering implements Restores {
     this.backups.metrics(into)
   }
 
-  private begin(request: RestoreClusterRequest): Followed {
+  private begin(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): Followed {
     const { log } = this.node.broker.context.world
     const followed: Followed = { run: new RestoreRun(this.node, request), request, result: null }
-    followed.run.run().then(
+    followed.run.run(onCreated).then(
       (report) => {
         const { action, dryRun, topic, newName } = request
         if (action === 'cluster' && !dryRun) log.info({}, 'the cluster was restored')

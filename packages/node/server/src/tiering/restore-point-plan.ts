@@ -1,5 +1,5 @@
 import { countOf, isoTime } from '@millrace/base'
-import { type PartitionImage, partitionKey, targetOf, topicSource } from '@millrace/metadata'
+import { isTiered, type PartitionImage, partitionKey, targetOf, type TopicImage, topicSource } from '@millrace/metadata'
 import {
   adopt,
   type Bucket,
@@ -90,12 +90,24 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
 }
 
 /** Segments that were uploaded after the restored point are removed later. If points had stopped, as after a rollback, the operator decides. */
-function checkNotStale({ takenMs, logs }: RestorePoint, snapshot: ClusterSnapshot): void {
+function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: ClusterSnapshot): void {
   const { image } = snapshot
   const isRolledBack = snapshot.takenMs > takenMs && hasOlderBrokers(image)
-  const hasLaterUploads = ({ topicId, partition, endOffset }: SavedLog): boolean =>
+  const hasLaterUploads = ({
+    topicId,
+    partition,
+    endOffset,
+  }: Pick<SavedLog, 'topicId' | 'partition' | 'endOffset'>): boolean =>
     (image.tierHead(topicId, partition)?.endOffset ?? 0) > endOffset
-  if (!isRolledBack && !(snapshot.takenMs > takenMs + STALE_POINT_MS && logs.some(hasLaterUploads))) return
+  const hasNewPartitionUploads = ({ id: topicId, partitions }: TopicImage): boolean =>
+    partitions.some(
+      ({ partition }) =>
+        saved.partition(topicId, partition) === null && hasLaterUploads({ topicId, partition, endOffset: 0 }),
+    )
+  const isStale =
+    snapshot.takenMs > takenMs + STALE_POINT_MS &&
+    (logs.some(hasLaterUploads) || [...image.topics.values()].some(hasNewPartitionUploads))
+  if (!isRolledBack && !isStale) return
   throw refusal(
     `The newest restore point is that of ${isoTime(takenMs)}, but the cluster went on without points until ${isoTime(snapshot.takenMs)}.`,
     `Add --at ${isoTime(takenMs)} to restore all topics as of the point, or --from-snapshot for the later metadata and the records of tiered topics only.`,
@@ -154,7 +166,9 @@ async function planPartition(
   { point, laterOwners }: Planning,
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
-  if (log === undefined) return known.head === null ? withoutObjects(known) : adopt(bucket, known)
+  // Uploads of an excluded topic cause no new point, so all of them may be later than this one.
+  if (log === undefined)
+    return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
   const head = log.head && {
     ...log.head,
     version: log.head.version + laterOwners * RESTORE_GAP,

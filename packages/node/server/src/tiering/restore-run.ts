@@ -66,13 +66,13 @@ export class RestoreRun {
   }
 
   /** Resolves with the result of the action, which the client gets as JSON. */
-  async run(): Promise<object> {
+  async run(onCreated: (pointAt: number) => void): Promise<object> {
     const { request, context } = this
     try {
       if (request.action === 'cluster' || request.url !== '') this.checkLocation()
       if (request.action === 'list') return await listRestorePoints(this.bucket)
       if (request.action === 'verify') return await verifyPoint(context, request.atMs)
-      if (request.action === 'topic') return await restoreTopic(context, request)
+      if (request.action === 'topic') return await restoreTopic(context, request, onCreated)
       if (request.action !== 'cluster') throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
       this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
       return await (request.dryRun ? this.rehearse(this.client) : this.restore(this.client))

@@ -44,6 +44,7 @@ interface Source {
 export async function restoreTopic(
   context: RestoreContext,
   request: RestoreClusterRequest,
+  onCreated: (pointAt: number) => void,
 ): Promise<TopicRestoreReport> {
   const { image, world, controller } = context.node.broker.context
   const { newName: name, dryRun: isDryRun } = request
@@ -58,7 +59,9 @@ export async function restoreTopic(
   if (!isDryRun) {
     const step = { attempt: context.attempt, step: 'topic', records: [], topics: [] } as const
     context.progress(`creating topic ${name}`)
+    const isNew = !image.topics.has(topicId)
     await sendStep(controller, { ...step, topics: [created] })
+    if (isNew) onCreated(point.takenMs)
     await runTask(context, point, {
       kind: 'copy',
       point: point.key,
@@ -102,7 +105,7 @@ async function candidatePoints(
   if (same.length > 0) return same
   throw refusal(
     `Topic ${newName} is an unfinished restore of ${begun.topic} from ${begun.point}.`,
-    'Repeat that restore if its point has not expired, or delete the topic.',
+    'Repeat that restore without --at if its point has not expired, or delete the topic.',
   )
 }
 
