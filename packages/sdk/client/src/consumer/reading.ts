@@ -100,11 +100,10 @@ export class Reading {
     owner.seeking = seeking
     try {
       const offset = await seeking
-      const { topicId, terms, queue } = owner.lease
+      const { topicId, terms } = owner.lease
       if (owner.seeking !== seeking || !owner.isHeld) return offset
-      // A forward seek keeps the start of the open transaction, so that an abort still redelivers the records that it has handled.
-      const from = owner.unsettled?.offset ?? offset
-      if (offset <= from || from === queue.handled) owner.unsettled = null
+      // A forward seek keeps the start of the open transaction, so that an abort still redelivers its records, including the current ones.
+      if (owner.unsettled !== null && offset <= owner.unsettled.offset) owner.unsettled = null
       owner.renew({
         topicId: terms.search === 'committed' ? (this.place.cluster.known(owner.topic)?.topicId ?? topicId) : topicId,
         start: { offset, epoch: -1 },

@@ -1,5 +1,5 @@
 import { isRetriable } from '@millrace/base'
-import type { Ownership } from '../../consumer/lease.ts'
+import type { Lease, Ownership } from '../../consumer/lease.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { reactionTo } from '../../error-reactions.ts'
@@ -78,7 +78,12 @@ export async function handleInTransactions<K, V, OutK, OutV>(
           records = records.concat(next)
         }
         const calledMs = world.now()
-        await handler(records, transaction, { attempt, signal: lease.owner.signal })
+        try {
+          await handler(records, transaction, { attempt, signal: lease.owner.signal })
+        } catch (error) {
+          if (!transaction.signal.aborted) keepSeek(lease)
+          throw error
+        }
         if (isIsolated || transaction.signal.aborted) return
         if (world.now() < untilMs) continue
         const factor = world.now() - calledMs < MERGED.ms ? 2 : 0.5
@@ -105,6 +110,11 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
+}
+
+/** A handler that seeks and then throws skips its batch. The abort still undoes the seek if it must redeliver earlier batches of the partition. */
+function keepSeek({ owner, queue, isLive }: Lease): void {
+  if (!isLive && owner.unsettled?.offset === queue.handled) owner.unsettled = null
 }
 
 /**

@@ -1,8 +1,9 @@
 import { ErrorCode } from '@millrace/base'
-import { EndTxnApi, ListOffsetsApi, OffsetCommitApi, TxnOffsetCommitApi } from '@millrace/protocol'
+import { EndTxnApi, ListOffsetsApi, OffsetCommitApi, ProduceApi, TxnOffsetCommitApi } from '@millrace/protocol'
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import { text, TimeoutError } from '../../../src/index.ts'
+import { refusing } from '../../fake-answers.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
 
@@ -260,5 +261,40 @@ describe('an aborted transaction', () => {
     cluster.write(TOPIC, 0, 'new')
     await expect(running).rejects.toThrow('no database')
     expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+})
+
+describe('a seek past the first batch of a transaction', () => {
+  it.each([
+    ['is undone when the commit fails', 'commit', ['a', 'a']],
+    ['is undone when a send fails', 'send', ['a', 'a']],
+    ['does not let the transaction commit after the partition is lost', 'member', ['a', 'a']],
+    ['skips the batch when the handler throws an error of its own', 'handler', ['a', 'c']],
+  ])('%s', async (_, failing, expected) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.topic('invoices')
+    cluster.write(TOPIC, 0, 'a', 'b', 'c')
+    const group = ScriptedGroup.on(cluster)
+    if (failing === 'commit')
+      cluster.script(TxnOffsetCommitApi, ({ request }) => answerAll(request, ErrorCode.ILLEGAL_GENERATION))
+    if (failing === 'send') cluster.script(ProduceApi, refusing(ErrorCode.TRANSACTION_ABORTABLE))
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => performance.now() + nowMs })
+    const consumer = client.consumer(MEMBER)
+    const seen: unknown[] = []
+    await consumer.runInTransactions(client.producer(PRODUCER), async ([first], transaction, { signal }) => {
+      if (seen.push(first?.value) > 1) return void consumer.close()
+      // No other batch joins this transaction.
+      nowMs += 100
+      await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 2 })
+      await transaction.send({ topic: 'invoices', value: 'a' })
+      if (failing === 'handler') throw new TimeoutError('a temporary error')
+      if (failing !== 'member') return
+      group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
+      await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    })
+    expect(seen).toEqual(expected)
+    expect(committed).toHaveLength(1)
   })
 })
