@@ -29,7 +29,7 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
 }
 
 /** A step as the API describes it. Omitted fields default to empty. */
-export interface StepDescription extends Pick<StepNode, 'lateMs' | 'delayMs'> {
+export interface StepDescription extends Pick<StepNode, 'lateMs' | 'delayMs' | 'keepMs'> {
   readonly type: string
   /** Only for stateful steps, which need a stable name. */
   readonly name?: string
@@ -87,20 +87,17 @@ export class Builder {
   }
 
   step(step: StepDescription): Input {
-    const { type, name, inputs, create, stores = [], reads = [], settings = {}, kinds, lateMs, delayMs } = step
+    const { name, stores = [], reads = [], settings = {}, kinds, ...given } = step
+    const { type, inputs, delayMs } = given
     if (name !== undefined) checkName(type, name)
     const node: StepNode = {
       kind: 'step',
       name: name ?? this.freeName(type),
-      type,
-      inputs,
+      ...given,
       stores,
       reads,
       settings,
       ...(kinds === undefined ? {} : { kinds: kinds.join(', ') }),
-      lateMs,
-      delayMs,
-      create,
     }
     const upstream = inputs.flatMap((input) => this.delayMs(input) ?? [])
     if (delayMs !== undefined || upstream.length > 0)

@@ -152,6 +152,7 @@ export function joinAsOf<K, V, W>(
     inputs: [left.input, right.input],
     stores: [store, timers, held],
     settings: { kind, keep: durationLiteral(keepMs) },
+    keepMs,
     create: asOf({ stores, keepMs, waitMs, kind, merge }),
   })
   return { ...left, input, value: json() }

@@ -60,6 +60,9 @@ export interface SinkNode {
 /** Handles one row. `input` is the index in the node's `inputs`. */
 export type Receive = (row: Row, input: number) => void
 
+/** Creates the operator of a step for one task. */
+export type Create = (context: StepContext) => Receive
+
 export interface StepNode {
   readonly kind: 'step'
   readonly name: string
@@ -77,6 +80,7 @@ export interface StepNode {
   readonly lateMs?: number | undefined
   /** If timers emit results: how long after the inputs have passed their event time. The downstream watermark lags by that much. */
   readonly delayMs?: number | undefined
-  /** Called once for each task. */
-  readonly create: (context: StepContext) => Receive
+  /** For `asOf`: how long it keeps the versions of its second input. */
+  readonly keepMs?: number
+  readonly create: Create
 }

@@ -362,6 +362,7 @@ export class TaskLoop implements Disposable {
       answered: () => this.inputs.changed(),
       mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,
       holdsTimers: () => this.isSettling || this.task.isFull,
+      warn: (message) => this.parts.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {
         this.failures.handle(error)
         this.counts.failedRecords++

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { Combined, States } from '../api/aggregates.ts'
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import type { Row } from '../row.ts'
 import { keyText } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
@@ -14,11 +14,7 @@ import { emitComputed, emitDeletion, orNothing } from './tables.ts'
  *
  * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted later.
  */
-export function aggregate(
-  store: string,
-  combined: Combined<unknown>,
-  expiry: Expiry | null,
-): (context: StepContext) => Receive {
+export function aggregate(store: string, combined: Combined<unknown>, expiry: Expiry | null): Create {
   return (context) => {
     const operator = new AggregateOperator(context, { store, combined, expiry })
     return (row) => operator.receive(row)

@@ -1,7 +1,6 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { Item, Part } from '../task/lists.ts'
-import type { StepContext } from '../task/step-context.ts'
 import { HeldRows } from './held-rows.ts'
 import type { JoinKind } from './stream-join.ts'
 
@@ -21,7 +20,7 @@ export interface AsOfJoin {
  * Joins each record of input 0 with the version of its key that was valid at the time of the record. Input 1 has the versions. They are kept for `keepMs`
  * after the next one; the latest one stays.
  */
-export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): (context: StepContext) => Receive {
+export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): Create {
   return (context) => {
     const versions = context.store<unknown, Versions>(stores.versions)
     const emit = context.output()

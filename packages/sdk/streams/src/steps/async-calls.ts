@@ -1,4 +1,4 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { PendingWork, StepContext } from '../task/step-context.ts'
 
@@ -27,7 +27,7 @@ interface Batch {
 }
 
 /** Calls an asynchronous function for each row, or for batches of them. */
-export function asyncCalls(calls: AsyncCalls): (context: StepContext) => Receive {
+export function asyncCalls(calls: AsyncCalls): Create {
   return (context) => {
     const operator = new AsyncOperator(context, calls)
     return (row) => operator.receive(row)

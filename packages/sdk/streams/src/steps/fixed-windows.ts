@@ -1,5 +1,5 @@
 import type { Combined, States } from '../api/aggregates.ts'
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
@@ -35,7 +35,7 @@ export function shownWindow({ result }: Combined<unknown>): (state: States) => u
  * Tumbling and hopping windows [start, end). A window accepts records until the step's watermark reaches its end, or its final result is emitted. A
  * record whose windows are all closed goes to the output `late`.
  */
-export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: StepContext) => Receive {
+export function fixedWindows(step: WindowStep, bounds: WindowBounds): Create {
   const { combined } = step
   return (context) => {
     const states = context.store<WindowKey, States>(step.store)

@@ -1,4 +1,4 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
@@ -82,11 +82,7 @@ function references(
   }
 }
 
-export function subscribe(
-  keyOf: KeyOf,
-  keys: TextFormat<unknown>,
-  rightKeys: TextFormat<unknown>,
-): (context: StepContext) => Receive {
+export function subscribe(keyOf: KeyOf, keys: TextFormat<unknown>, rightKeys: TextFormat<unknown>): Create {
   return (context) => {
     const emit = context.output()
     const { partition } = context
@@ -172,7 +168,7 @@ export function answer(
     readonly keys: TextFormat<unknown>
     readonly values: TextFormat<unknown>
   },
-): (context: StepContext) => Receive {
+): Create {
   return (context) => {
     const subscribers = new Subscribers(context.store(store))
     const lookup = table(context)
@@ -220,7 +216,7 @@ export function resolve(
     readonly kind: JoinKind
     readonly merge: (left: unknown, right: unknown) => unknown
   },
-): (context: StepContext) => Receive {
+): Create {
   return (context) => {
     const results = context.store<unknown, unknown>(store)
     const lookup = table(context)

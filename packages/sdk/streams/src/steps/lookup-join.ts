@@ -1,7 +1,6 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
-import type { StepContext } from '../task/step-context.ts'
 import type { JoinKind } from './stream-join.ts'
 import { emitComputed, NOTHING, orNothing, type TableReader } from './tables.ts'
 
@@ -19,7 +18,7 @@ export function lookupJoin(
     readonly merge: Merge
     readonly keyOf: ((value: unknown, record: StreamRecord) => unknown) | null
   },
-): (context: StepContext) => Receive {
+): Create {
   return (context) => {
     const lookup = table(context)
     const emit = context.output()
@@ -41,7 +40,7 @@ export interface TablePair {
 }
 
 /** Joins two tables by their keys. A change on either side changes the result. */
-export function tableJoin({ left, right, kind, merge }: TablePair): (context: StepContext) => Receive {
+export function tableJoin({ left, right, kind, merge }: TablePair): Create {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]
     const emit = context.output()

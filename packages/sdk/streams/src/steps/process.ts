@@ -1,5 +1,5 @@
 import type { RecordHeader } from '@millrace/client'
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import {
   isTime,
   LAST_TIME,
@@ -65,7 +65,7 @@ export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly
 const MAX_AT_ONE_TIME = 10_000
 
 /** Runs user functions with per-key state and timers. */
-export function processRecords(step: ProcessStep): (context: StepContext) => Receive {
+export function processRecords(step: ProcessStep): Create {
   return (context) => {
     const operator = new ProcessOperator(context, step)
     return (row) => operator.receive(row)
@@ -208,6 +208,7 @@ class ProcessOperator implements ProcessContext {
       this.enter(key, { timestamp: time, headers: NO_HEADERS })
       this.fired = clock === 'event' ? time : -Infinity
       this.forget(name)
+      if (clock === 'event') for (const store of this.stores) store.expire(key, time)
       try {
         if (count > MAX_AT_ONE_TIME)
           throw new RangeError(`the timer ${name} is set repeatedly for the time at which it fires`)

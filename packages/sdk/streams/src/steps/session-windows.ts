@@ -1,5 +1,5 @@
 import type { States } from '../api/aggregates.ts'
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { OnTimer, StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
@@ -20,7 +20,7 @@ export interface Session {
  * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
  * `replaces`. A session closes when the step's watermark has passed its end by more than `gapMs`.
  */
-export function sessionWindows(step: WindowStep, gapMs: number): (context: StepContext) => Receive {
+export function sessionWindows(step: WindowStep, gapMs: number): Create {
   return (context) => {
     const operator = new SessionOperator(context, step, gapMs)
     return (row) => operator.receive(row)

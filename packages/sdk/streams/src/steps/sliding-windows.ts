@@ -1,5 +1,5 @@
 import type { Combined, States } from '../api/aggregates.ts'
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
@@ -28,7 +28,7 @@ const EMPTY: Slide = { instants: [], closed: null }
  *
  * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many windows.
  */
-export function slidingWindows(step: WindowStep, sizeMs: number): (context: StepContext) => Receive {
+export function slidingWindows(step: WindowStep, sizeMs: number): Create {
   return (context) => {
     const operator = new SlidingOperator(context, step, sizeMs)
     return (row) => operator.receive(row)

@@ -1,10 +1,7 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { refusePromise, Row, type StreamRecord } from '../row.ts'
-import type { StepContext } from '../task/step-context.ts'
 
 // User functions get the value first, because most need nothing else, and then the whole record.
-
-type Create = (context: StepContext) => Receive
 
 /** The result of a condition. A promise would always be truthy. */
 export function isTrue(answer: boolean): boolean {
@@ -42,8 +39,14 @@ export function flatMap<K, V, R>(change: (value: V, record: StreamRecord<K, V>) 
 export function peek<K, V>(look: (value: V, record: StreamRecord<K, V>) => unknown): Create {
   return (context) => {
     const emit = context.output()
+    let hasWarned = false
     return (row) => {
-      refusePromise(look(row.value as V, row as Row<K, V>), 'the result')
+      const result = look(row.value as V, row as Row<K, V>)
+      if (context.warn === undefined) refusePromise(result, 'the result')
+      else if (result instanceof Promise && !hasWarned) {
+        hasWarned = true
+        context.warn('peek returned a promise, which commits and onError ignore: move the call to mapAsync')
+      }
       emit(row)
     }
   }

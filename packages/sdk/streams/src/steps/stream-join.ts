@@ -1,4 +1,4 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import { type Item, Lists } from '../task/lists.ts'
 import type { StepContext } from '../task/step-context.ts'
@@ -26,7 +26,7 @@ const DONE = 1
 const ALONE = 2
 
 /** Joins the records of two streams that have the same key and are within the join window. */
-export function streamJoin(join: StreamJoin): (context: StepContext) => Receive {
+export function streamJoin(join: StreamJoin): Create {
   return (context) => {
     const operator = new StreamJoinOperator(context, join)
     return (row, input) => operator.receive(row, input === 0 ? 'left' : 'right')

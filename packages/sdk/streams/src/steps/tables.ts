@@ -1,4 +1,4 @@
-import type { Receive } from '../graph/node.ts'
+import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row, type StreamRecord } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
@@ -12,8 +12,6 @@ export type Lookup<K, V> = (key: K, since?: number) => StoreEntry<V>
 
 /** Creates the lookup of a table for a step that reads its state. */
 export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
-
-type Create = (context: StepContext) => Receive
 
 export const NOTHING: StoreEntry<never> = Object.freeze({ value: undefined, timestamp: -Infinity })
 

@@ -316,8 +316,11 @@ export class StepWatermark implements Watermark {
     return clock === next - 1 ? Infinity : timer + this.timing.lateMs - clock
   }
 
-  /** `reached`, or null if it follows from the inputs. */
+  /** `reached`, or null if it follows from the partitions. */
   snapshot(): number | null {
-    return this.inputs.some(({ time }) => time < this.highestInput) ? this.highestInput : null
+    const isAhead = this.inputs.some(
+      (input) => input.time < this.highestInput || (input instanceof StepWatermark && input.snapshot() !== null),
+    )
+    return isAhead ? finite(this.highestInput) : null
   }
 }

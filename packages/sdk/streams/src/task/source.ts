@@ -18,15 +18,18 @@ const ARRIVAL_IDLE_MS = 1000
 export class Source {
   readonly node: SourceNode
   readonly watermark: InputWatermark | RepartitionWatermark
+  /** The longest `keep` of the `asOf` steps that get their versions from this input topic, or -Infinity. */
+  readonly keepMs: number
   private readonly partition = { hasUnread: true }
   /** The record that `eventTime` has decoded, until it is read. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
+  constructor(node: SourceNode, { part, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
     // Downstream of a repartition topic, the clock must not overtake the next record, which waits for a commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
     this.node = node
+    this.keepMs = node.role === 'repartition' ? -Infinity : longestKeep(node, part)
     this.watermark =
       node.role === 'repartition'
         ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
@@ -62,7 +65,8 @@ export class Source {
     if (watermark instanceof RepartitionWatermark) {
       const marker = markerIn(record)
       if (marker === null) return readRow(node, record, now)
-      watermark.marker(marker, now)
+      const { from, time, isIdle } = marker
+      watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
     } else {
       this.head = null
       row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
@@ -75,6 +79,13 @@ export class Source {
 
 function markerIn({ value, headers }: ConsumedRecord): Marker | null {
   return value === null ? readMarker(headers) : null
+}
+
+function longestKeep(source: SourceNode, { steps }: Part): number {
+  const fed = new Set([source.name])
+  for (const { name, inputs } of steps) if (inputs.some(({ node }) => fed.has(node))) fed.add(name)
+  const joins = steps.filter(({ inputs: [, versions] }) => versions !== undefined && fed.has(versions.node))
+  return Math.max(...joins.flatMap(({ keepMs }) => keepMs ?? []))
 }
 
 /** The source whose event times order a topic comes first. A topic can have several, and the order matters most to those that feed a join. */
@@ -91,6 +102,7 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
   let first = heads[0] as ConsumedRecord
   let earliest = Infinity
   let table: ConsumedRecord | null = null
+  let version: { readonly record: ConsumedRecord; readonly from: number } | null = null
   for (const head of heads) {
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && markerIn(head) !== null) return head
@@ -98,7 +110,13 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     if (time < earliest) [first, earliest] = [head, time]
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
+    if (source.keepMs < 0) continue
+    // Versions can be out of order, so those that were written first are read ahead. `keep` limits the state that this takes.
+    const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
+    const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
+    if (version === null || from < version.from) version = { record: head, from }
   }
+  if (version !== null && version.from <= earliest && first !== table) first = version.record
   // A table has only the times at which it was written. An old event that was written later must find its values.
   return table !== null && earliest < first.timestamp && table.timestamp <= first.timestamp ? table : first
 }

@@ -51,6 +51,8 @@ export interface StepContext {
   keyId(key: unknown): string
   /** Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task has to stop. */
   failed(error: unknown, record: StreamRecord): void
+  /** As in `TaskHost`. */
+  readonly warn?: ((message: string) => void) | undefined
   /** Increments a counter of the step, such as `late`. */
   count(counter: string): void
   /** For asynchronous steps. */

@@ -22,7 +22,7 @@ export interface StepTimersDeps {
 /** Fires the timers of a step as its watermark advances, and stores the watermark with them. */
 export class StepTimers {
   readonly watermark: StepWatermark
-  private readonly node: StepNode
+  readonly node: StepNode
   private readonly deps: StepTimersDeps
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
   /** Stored timers include a grace period. It is the longest that the step has had, so that none fires too late after a change. */

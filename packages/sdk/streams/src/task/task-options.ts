@@ -1,17 +1,12 @@
-import type { RecordHeader } from '@millrace/client'
 import type { Part } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
 import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
-import type { TopicLimits } from './topic-limits.ts'
+import type { TopicLimits, Written } from './topic-limits.ts'
 
 /** A record to write. Without `partition` the key determines it. */
-export interface OutputRecord {
+export interface OutputRecord extends Written {
   readonly topic: string
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
-  readonly headers: readonly RecordHeader[]
-  readonly timestamp: number
   readonly partition?: number
   /** The bytes to partition by, if they are not those of the key. */
   readonly partitionKey?: Uint8Array
@@ -39,6 +34,8 @@ export interface TaskHost {
   mustPause?(): boolean
   /** Whether timers are paused. */
   holdsTimers?(): boolean
+  /** Logs a mistake that a worker tolerates. Without it, as in the test driver, the record fails. */
+  readonly warn?: (message: string) => void
   /** Handles a record, window or timer that cannot be decoded, processed or encoded: it is skipped when this returns, and the task stops with what it throws. */
   failed(error: StepError): void
 }

@@ -277,6 +277,7 @@ export class Task {
       equalKey: this.equalKey,
       keyId: this.keyId,
       count: (counter) => void (counters[counter] = (counters[counter] ?? 0) + 1),
+      warn: host.warn,
       failed: (error, record) => errors.fail(node.name, record, error),
     }
     const timers: StepTimers = new StepTimers(node, { watermark, context, options })
@@ -312,9 +313,11 @@ export class Task {
     }
   }
 
-  /** By source. The first one also has the times of steps that have advanced without an idle source. */
+  /** By source. The first one also has the times of steps that have advanced without an idle source, except stateless ones, whose names change between versions. */
   private reachedTimes(): TaskCommit['times'] {
-    const steps = Array.from(this.watermarks, ([name, one]) => [name + STEP_SUFFIX, [one.snapshot(), null]] as const)
+    const steps = this.timers.map(
+      ({ node, watermark }) => [node.name + STEP_SUFFIX, [watermark.snapshot(), null]] as const,
+    )
     const ahead = Object.fromEntries(steps.filter(([, [time]]) => time !== null))
     return Object.fromEntries(
       this.sources.map(({ node, watermark }, at) => [node.name, { ...watermark.snapshot(), ...(at === 0 && ahead) }]),

@@ -1,12 +1,12 @@
 import { type Client, createClient } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { connectionFor } from './application.ts'
 import { startCluster, stateFolder } from './workers.ts'
 
 const TOPICS = { visits: { records: [{ key: 'ada', value: 'home' }] }, pages: {} }
 
-function visits(onVisit: () => void = () => undefined): App {
+function visits(onVisit: () => unknown = () => undefined): App {
   const app = streams('visits')
   app.globalTable('pages')
   app.stream('visits').peek(onVisit).aggregate('by-user', { n: count() }).to('counts')
@@ -38,6 +38,15 @@ it("closes what it has opened on the caller's client, but not the client, also a
   expect(await visits().check({ client })).toMatchObject({ outcome: 'go-on', storedVersion: 1 })
   expect(openCount(client)).toBe(0)
   expect((await client.admin.describeTopic('counts')).name).toBe('counts')
+})
+
+it('keeps running, with a warning, if peek returns a promise', async () => {
+  await using cluster = await startCluster({ topics: TOPICS })
+  using warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  const app = visits(() => new Promise(() => undefined))
+  await using _ = await app.run({ ...(await connectionFor(cluster, app)), stateDir: await stateFolder() })
+  expect(await cluster.records('counts', { count: 1 })).toMatchObject([{ key: 'ada', value: '{"n":1}' }])
+  expect(warning).toHaveBeenCalledWith(expect.stringContaining('peek returned a promise'), expect.anything())
 })
 
 it('finishes when the caller closes the client', async () => {

@@ -1,0 +1,107 @@
+import { type ConsumedRecord, json } from '@millrace/client'
+import { type App, count, streams } from '@millrace/streams'
+import { expect, it } from 'vitest'
+import type { Part } from '../../src/graph/topology.ts'
+import { markerHeaders } from '../../src/task/event-time.ts'
+import type { TaskOptions } from '../../src/task/task-options.ts'
+import { Task } from '../../src/task/task.ts'
+import { START } from '../steps/events.ts'
+
+const MINUTE = 60_000
+const NOW = START + 100 * MINUTE
+
+/** A task with empty state for the sub-topology that writes `out`, and the values that it writes there. */
+function start(app: App, options: Partial<TaskOptions> = {}): { task: Task; out: unknown[] } {
+  const out: unknown[] = []
+  const task = new Task({
+    application: 'app',
+    part: app.topology().parts.find(({ sinks }) => sinks.some(({ topic }) => topic === 'out')) as Part,
+    partition: 0,
+    host: {
+      read: () => undefined,
+      timerKeys: () => [],
+      global: () => expect.unreachable(),
+      send: ({ value }) => void out.push(JSON.parse(Buffer.from(value ?? []).toString())),
+      failed: (error) => expect.unreachable(error.message),
+    },
+    now: NOW,
+    idleMs: 10_000,
+    cachedEntries: 100,
+    writers: {},
+    ...options,
+  })
+  return { task, out }
+}
+
+/** The value is the event time. Both times are in minutes after `START`. */
+function record(topic: string, at: number, { written = at, key = 'a' } = {}): ConsumedRecord {
+  const content = { key: Buffer.from(key), value: Buffer.from(String(at)), headers: [] }
+  return { topic, partition: 0, offset: 0, timestamp: START + written * MINUTE, ...content }
+}
+
+const TIMED = { value: json<number>(), at: (minutes: number) => START + minutes * MINUTE }
+
+it.each([
+  ['has the time of the record', { at: 7, written: 7 }, 'prices'],
+  ['has the time of the record and was backfilled', { at: 7, written: 50 }, 'prices'],
+  ['is newer but was written earlier, so older ones may follow', { at: 10, written: 10 }, 'prices'],
+  ['was announced hours ahead', { at: 600, written: 1 }, 'prices'],
+  ['is newer and was written later', { at: 10, written: 41 }, 'orders'],
+  ['is newer by more than keep', { at: 30, written: 30 }, 'orders'],
+])('orders the inputs of asOf if the next version %s', (_, { at, written }, first) => {
+  const app = streams('app')
+  const orders = app.stream('orders', TIMED)
+  orders.asOf('priced', app.stream('prices', TIMED), { keep: '10m' }, (_order, price) => price).to('out')
+  const heads = [record('orders', 7, { written: 40 }), record('prices', at, { written })]
+  const { task } = start(app)
+  expect([task.first(heads)?.topic, task.first(heads.toReversed())?.topic]).toEqual([first, first])
+})
+
+it.each([[[5, 20]], [[20]]])('a timer finds no expired state if the watermark advances to %j', (times) => {
+  const app = streams('app')
+  app
+    .stream('in', TIMED)
+    .process('remind', {
+      state: { brief: { format: json<number>(), ttl: '1m' }, lasting: { format: json<number>(), ttl: '15m' } },
+      onRecord(value, { key, state, timers, timestamp }) {
+        state.brief.set(value)
+        state.lasting.set(value)
+        if (key === 'a') timers.set('remind', timestamp + 10 * MINUTE)
+      },
+      onTimer: (_, { state }) => [{ brief: state.brief.get(), lasting: state.lasting.get() }],
+    })
+    .to('out')
+  const { task, out } = start(app)
+  task.process(record('in', 0))
+  for (const time of times) task.process(record('in', time, { key: 'b' }))
+  expect(out).toEqual([{ lasting: 0 }])
+})
+
+it('a marker from a worker with a wrong clock closes no window', () => {
+  const app = streams('app')
+  const all = app.stream('in', TIMED).keyBy(() => 'a')
+  all.window({ tumbling: '10m' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  const topic = 'app-counts-repartition'
+  const { task, out } = start(app, { writers: { [topic]: ['0_0'] } })
+  for (const time of [2 * NOW, NOW]) {
+    task.process(record(topic, 1))
+    task.process({ ...record(topic, 1), value: null, headers: markerHeaders({ from: '0_0', time, isIdle: false }) })
+  }
+  expect(out).toMatchObject([{ n: 2 }])
+})
+
+it('a merge does not inherit the watermark of the one that had its number in the previous version', () => {
+  const version = (topics: string | string[]): App => {
+    const app = streams('app')
+    const minutes = app.stream(topics, TIMED).window({ tumbling: '1m', late: '30m' })
+    const counts = minutes.aggregate('minutes', { n: count() }, { emit: 'onClose' }).map(({ n }) => n)
+    const all = app.stream('corrections', TIMED).merge(counts)
+    all.window({ tumbling: '10m' }).aggregate('totals', { n: count() }, { emit: 'onClose' }).to('out')
+    return app
+  }
+  const before = start(version(['in', 'retired'])).task
+  before.process(record('in', 50))
+  const { task, out } = start(version('in'), { times: before.commit().times })
+  for (const time of [35, 75]) task.process(record('in', time))
+  expect(out).toMatchObject([{ start: START + 30 * MINUTE, n: 1 }])
+})
