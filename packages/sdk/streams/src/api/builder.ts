@@ -1,9 +1,8 @@
 import { MillraceError } from '@millrace/base'
 import type { Format } from '@millrace/client'
-import type { Input, Node, Receive, Settings, SinkNode, StepNode } from '../graph/node.ts'
+import type { Input, Node, Settings, SinkNode, StepNode } from '../graph/node.ts'
 import { repartitionTopic, storesOf } from '../graph/topology.ts'
 import type { TableReader } from '../steps/tables.ts'
-import type { StepContext } from '../task/step-context.ts'
 import { forRepartition, keysOfTopic } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { Stream } from './stream.ts'
@@ -29,16 +28,16 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
 }
 
 /** A step as the API describes it. Omitted fields default to empty. */
-export interface StepDescription extends Pick<StepNode, 'lateMs' | 'delayMs' | 'keepMs'> {
-  readonly type: string
+export interface StepDescription extends Pick<
+  StepNode,
+  'type' | 'inputs' | 'create' | 'lateMs' | 'delayMs' | 'keepMs'
+> {
   /** Only for stateful steps, which need a stable name. */
   readonly name?: string
-  readonly inputs: readonly Input[]
   readonly stores?: readonly StoreSpec[]
   readonly reads?: readonly string[]
   readonly settings?: Settings
   readonly kinds?: readonly string[]
-  readonly create: (context: StepContext) => Receive
 }
 
 const ASYNCHRONOUS: ReadonlySet<string> = new Set(['mapAsync', 'predict'])

@@ -14,8 +14,7 @@ import { readStore } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { Builder, TableOrigin } from './builder.ts'
-import type { Merge } from './joins.ts'
-import type { JoinKind } from '../steps/stream-join.ts'
+import type { Join } from '../steps/stream-join.ts'
 
 type AnyTable = TableOrigin<unknown, unknown>
 
@@ -23,17 +22,7 @@ type AnyTable = TableOrigin<unknown, unknown>
 export function joinForeignKey(
   builder: Builder,
   [left, right]: readonly [AnyTable, AnyTable],
-  {
-    name,
-    kind,
-    merge,
-    keyOf,
-  }: {
-    readonly name: string
-    readonly kind: JoinKind
-    readonly merge: Merge
-    readonly keyOf: (value: unknown) => unknown
-  },
+  { name, kind, merge, keyOf }: Join & { readonly name: string; readonly keyOf: (value: unknown) => unknown },
 ): AnyTable {
   const messages = { value: json(), isRekeyed: true, hasKeyFormat: true }
   const context = { topic: repartitionTopic(builder.name, `${name}-answers`) }

@@ -60,8 +60,10 @@ export class MemoryWorker {
   }
 
   /** The records of a topic, by partition. */
-  records(topic: string): readonly (readonly ConsumedRecord[])[] {
-    return this.log(topic)
+  records(topic: string): ConsumedRecord[][] {
+    let log = this.topics.get(topic)
+    if (log === undefined) this.topics.set(topic, (log = Array.from({ length: this.options.partitions }, () => [])))
+    return log
   }
 
   /** Writes a record and processes it through the whole topology. */
@@ -129,11 +131,7 @@ export class MemoryWorker {
     const host: TaskHost = {
       read: (store, key) => database.get(store)?.get(latin1(key)),
       timerKeys: (store) => Array.from(database.get(store)?.keys() ?? [], (key) => Buffer.from(key, 'latin1')),
-      global: (name) => {
-        const store = this.globals.task.store(name)
-        if (store === undefined) throw new Error(`there is no store ${name}`)
-        return store
-      },
+      global: (name) => this.globals.task.store(name),
       send: (record) => this.append(record),
       failed,
     }
@@ -154,7 +152,7 @@ export class MemoryWorker {
   }
 
   private append(record: OutputRecord, partition = record.partition ?? this.partitionOf(record)): void {
-    const log = this.log(record.topic)[partition]
+    const log = this.records(record.topic)[partition]
     if (log === undefined) throw new RangeError(`topic ${record.topic} has no partition ${partition}`)
     const written = { ...record, partition, offset: log.length }
     log.push(written)
@@ -165,12 +163,6 @@ export class MemoryWorker {
   private partitionOf({ key, partitionKey }: OutputRecord): number {
     const bytes = partitionKey ?? key
     return bytes === null ? 0 : partitionOfKey(bytes, this.options.partitions)
-  }
-
-  private log(topic: string): ConsumedRecord[][] {
-    let log = this.topics.get(topic)
-    if (log === undefined) this.topics.set(topic, (log = Array.from({ length: this.options.partitions }, () => [])))
-    return log
   }
 
   /** Processes records, and whatever the advancing watermark triggers, until no work is left. Then commits everything. */

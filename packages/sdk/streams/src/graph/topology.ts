@@ -70,9 +70,14 @@ export function writerTasks(topology: Topology, part: Part, count: (writer: Part
 
 /** The groups of `copartitioned` in all sub-topologies. Topics that are joined with a common one belong together, too. */
 export function joinedTopics(parts: readonly Part[]): string[][] {
+  return connected(parts.flatMap(copartitioned))
+}
+
+/** Merges the groups that share a member. */
+function connected(groups: readonly (readonly string[])[]): string[][] {
   let joined: string[][] = []
-  for (const group of parts.flatMap(copartitioned)) {
-    const others = joined.filter((other) => !other.some((topic) => group.includes(topic)))
+  for (const group of groups) {
+    const others = joined.filter((other) => !other.some((member) => group.includes(member)))
     const own = joined.filter((other) => !others.includes(other)).flat()
     joined = [...others, [...new Set([...own, ...group])]]
   }
@@ -84,13 +89,9 @@ export function joinedTopics(parts: readonly Part[]): string[][] {
  */
 export function copartitioned({ nodes }: Part): string[][] {
   const topics = new Map<string, ReadonlySet<string>>()
-  const owners = new Map(nodes.flatMap((node) => storesOf(node).map((store) => [store.name, node.name] as const)))
   const groups: string[][] = []
   for (const node of nodes) {
-    const reads = node.kind === 'step' ? node.reads.flatMap((store) => owners.get(store) ?? []) : []
-    const before = [...inputsOf(node).map((input) => input.node), ...reads].flatMap((name) => [
-      ...(topics.get(name) ?? []),
-    ])
+    const before = dependencies(node, nodes).flatMap((name) => [...(topics.get(name) ?? [])])
     const found = new Set(node.kind === 'source' ? [node.topic] : before)
     topics.set(node.name, found)
     if (found.size > 1 && node.kind === 'step' && node.stores.length + node.reads.length > 0) groups.push([...found])
@@ -102,24 +103,13 @@ export function copartitioned({ nodes }: Part): string[][] {
 export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const globals = globalNodes(nodes)
   const local = nodes.filter((node) => !globals.has(node.name))
-  const owner = new Map(local.flatMap((node) => storesOf(node).map((store) => [store.name, node.name] as const)))
-  const groups = new Groups(local.map((node) => node.name))
-  const readers = new Map<string, string>()
-  for (const node of local) {
-    for (const input of inputsOf(node)) groups.join(node.name, input.node)
+  const sources = local.filter((node) => node.kind === 'source')
+  const groups = connected([
+    ...local.map((node) => [node.name, ...dependencies(node, local)]),
     // A consumer group has one offset per partition, so one task reads it for all.
-    if (node.kind === 'source') groups.join(node.name, readers.get(node.topic) ?? node.name)
-    if (node.kind === 'source') readers.set(node.topic, node.name)
-    for (const store of node.kind === 'step' ? node.reads : []) {
-      const other = owner.get(store)
-      if (other !== undefined) groups.join(node.name, other)
-    }
-  }
-  const parts = new Map<string, Node[]>()
-  for (const node of local) {
-    const root = groups.rootOf(node.name)
-    parts.set(root, [...(parts.get(root) ?? []), node])
-  }
+    ...sources.map(({ topic }) => sources.filter((other) => other.topic === topic).map((other) => other.name)),
+  ])
+  const parts = Map.groupBy(local, (node) => groups.find((group) => group.includes(node.name)))
   return {
     name,
     nodes,
@@ -129,6 +119,13 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
       nodes.filter((node) => globals.has(node.name)),
     ),
   }
+}
+
+/** The nodes whose rows or state a node reads. */
+function dependencies(node: Node, nodes: readonly Node[]): string[] {
+  const reads = node.kind === 'step' ? node.reads : []
+  const owners = reads.flatMap((store) => nodes.filter((other) => storesOf(other).some(({ name }) => name === store)))
+  return [...inputsOf(node).map((input) => input.node), ...owners.map(({ name }) => name)]
 }
 
 /** The sources of global tables and the steps that store them. */
@@ -150,26 +147,5 @@ function partOf(id: number, nodes: readonly Node[]): Part {
     steps: nodes.filter((node) => node.kind === 'step'),
     sinks: nodes.filter((node) => node.kind === 'sink'),
     stores: nodes.flatMap(storesOf),
-  }
-}
-
-/** Disjoint sets of names. */
-class Groups {
-  private readonly parents: Map<string, string>
-
-  constructor(names: readonly string[]) {
-    this.parents = new Map(names.map((name) => [name, name]))
-  }
-
-  rootOf(name: string): string {
-    let root = name
-    for (let parent = this.parents.get(root); parent !== undefined && parent !== root; parent = this.parents.get(root))
-      root = parent
-    return root
-  }
-
-  /** The earlier root is kept, so that sub-topologies are numbered in declaration order. */
-  join(a: string, b: string): void {
-    this.parents.set(this.rootOf(a), this.rootOf(b))
   }
 }

@@ -78,9 +78,7 @@ export class GlobalTables {
   }
 
   store(name: string): Store<unknown, unknown> {
-    const store = this.task.store(name)
-    if (store === undefined) throw new Error(`there is no global table ${name}`)
-    return store
+    return this.task.store(name)
   }
 
   /** For queries; null while a table is incomplete. */

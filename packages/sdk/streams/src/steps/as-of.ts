@@ -2,18 +2,16 @@ import type { Create } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { Item, Part } from '../task/lists.ts'
 import { HeldRows } from './held-rows.ts'
-import type { JoinKind } from './stream-join.ts'
+import type { Join } from './stream-join.ts'
 
 /** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
 export type Versions = Part<unknown>
 
-export interface AsOfJoin {
+export interface AsOfJoin extends Join {
   readonly stores: { readonly versions: string; readonly timers: string; readonly held: string }
   readonly keepMs: number
   /** If versions can arrive after newer records, a record waits until the watermark is this far beyond it. Otherwise null. */
   readonly waitMs: number | null
-  readonly kind: JoinKind
-  readonly merge: (left: unknown, right: unknown) => unknown
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Store, StoreSpec } from '../task/store.ts'
 import { plainKeys } from '../task/keys.ts'
 import { type Format, type FormatContext, json } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
-import type { JoinKind } from './stream-join.ts'
+import type { Join } from './stream-join.ts'
 import { emitChange, orNothing, type TableReader } from './tables.ts'
 
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
@@ -156,19 +156,15 @@ class Subscribers {
   }
 }
 
+/** The table of one side, and the formats of the right keys and values. */
+interface Side {
+  readonly table: TableReader<unknown, unknown>
+  readonly keys: TextFormat<unknown>
+  readonly values: TextFormat<unknown>
+}
+
 /** Input 0 has the subscriptions, input 1 the changes of the right table. */
-export function answer(
-  store: string,
-  {
-    table,
-    keys,
-    values,
-  }: {
-    readonly table: TableReader<unknown, unknown>
-    readonly keys: TextFormat<unknown>
-    readonly values: TextFormat<unknown>
-  },
-): Create {
+export function answer(store: string, { table, keys, values }: Side): Create {
   return (context) => {
     const subscribers = new Subscribers(context.store(store))
     const lookup = table(context)
@@ -201,21 +197,7 @@ export function answer(
 /** Input 0 has the responses, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
 export function resolve(
   store: string,
-  {
-    table,
-    keyOf,
-    keys,
-    values,
-    kind,
-    merge,
-  }: {
-    readonly table: TableReader<unknown, unknown>
-    readonly keyOf: KeyOf
-    readonly keys: TextFormat<unknown>
-    readonly values: TextFormat<unknown>
-    readonly kind: JoinKind
-    readonly merge: (left: unknown, right: unknown) => unknown
-  },
+  { table, keyOf, keys, values, kind, merge }: Side & Join & { readonly keyOf: KeyOf },
 ): Create {
   return (context) => {
     const results = context.store<unknown, unknown>(store)

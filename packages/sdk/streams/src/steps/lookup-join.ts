@@ -1,23 +1,13 @@
 import type { Create } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
-import type { JoinKind } from './stream-join.ts'
+import type { Join } from './stream-join.ts'
 import { emitComputed, NOTHING, orNothing, type TableReader } from './tables.ts'
-
-type Merge = (left: unknown, right: unknown) => unknown
 
 /** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `keyOf` finds in it. */
 export function lookupJoin(
   table: TableReader<unknown, unknown>,
-  {
-    kind,
-    merge,
-    keyOf,
-  }: {
-    readonly kind: JoinKind
-    readonly merge: Merge
-    readonly keyOf: ((value: unknown, record: StreamRecord) => unknown) | null
-  },
+  { kind, merge, keyOf }: Join & { readonly keyOf: ((value: unknown, record: StreamRecord) => unknown) | null },
 ): Create {
   return (context) => {
     const lookup = table(context)
@@ -32,11 +22,9 @@ export function lookupJoin(
 }
 
 /** The readers of both sides of a join of tables. */
-export interface TablePair {
+export interface TablePair extends Join {
   readonly left: TableReader<unknown, unknown>
   readonly right: TableReader<unknown, unknown>
-  readonly kind: JoinKind
-  readonly merge: Merge
 }
 
 /** Joins two tables by their keys. A change on either side changes the result. */
@@ -88,7 +76,7 @@ export function readJoined({ left, right, kind, merge }: TablePair): TableReader
 }
 
 /** Null where this kind of join has no result. */
-function joined(left: unknown, right: unknown, { kind, merge }: Pick<TablePair, 'kind' | 'merge'>): unknown {
+function joined(left: unknown, right: unknown, { kind, merge }: Join): unknown {
   const isMissing =
     kind === 'outer' ? left === null && right === null : left === null || (kind === 'inner' && right === null)
   return isMissing ? null : merge(left, right)

@@ -81,7 +81,7 @@ class SlidingOperator {
     this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (this.step.emit === 'onClose') return
     const starts = this.changedStarts(instants, time, isNew).filter((start) => start + this.sizeMs >= firstOpenEnd)
-    for (const [start, states] of windowStates(instants, { starts, sizeMs: this.sizeMs, combined: this.step.combined }))
+    for (const [start, states] of windowStates(instants, starts, this.sizeMs, this.step.combined))
       this.emitResult(key, start, states, row)
   }
 
@@ -122,8 +122,8 @@ class SlidingOperator {
     for (const { time } of instants)
       for (const start of [time - this.sizeMs, time + 1])
         if (start + this.sizeMs <= end && start + this.sizeMs > (closed ?? -Infinity)) starts.add(start)
-    const windows = { starts: [...starts].sort((a, b) => a - b), sizeMs: this.sizeMs, combined: this.step.combined }
-    for (const [from, states] of windowStates(instants, windows))
+    const sorted = [...starts].sort((a, b) => a - b)
+    for (const [from, states] of windowStates(instants, sorted, this.sizeMs, this.step.combined))
       this.emitResult(key, from, states, { timestamp: from + this.sizeMs, headers: NO_HEADERS })
   }
 
@@ -161,11 +161,9 @@ type Merged = States | FailedMerge
  */
 function* windowStates(
   instants: readonly Instant[],
-  {
-    starts,
-    sizeMs,
-    combined,
-  }: { readonly starts: readonly number[]; readonly sizeMs: number; readonly combined: Combined<unknown> },
+  starts: readonly number[],
+  sizeMs: number,
+  combined: Combined<unknown>,
 ): Generator<readonly [start: number, states: Merged]> {
   const merge = (a: Merged | undefined, b: Merged | undefined): Merged | undefined => {
     if (a === undefined || b instanceof FailedMerge) return b

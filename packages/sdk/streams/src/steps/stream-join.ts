@@ -8,15 +8,19 @@ import { isIncomplete } from './incomplete.ts'
 
 export type JoinKind = 'inner' | 'left' | 'outer'
 
-export interface StreamJoin {
+/** What all joins have. */
+export interface Join {
+  readonly kind: JoinKind
+  readonly merge: (left: unknown, right: unknown) => unknown
+}
+
+export interface StreamJoin extends Join {
   /** The stores of the left and the right side. */
   readonly stores: readonly [string, string]
   readonly timers: string
   /** How long the record of the right side may be before that of the left one, and after it. */
   readonly beforeMs: number
   readonly afterMs: number
-  readonly kind: JoinKind
-  readonly merge: (left: unknown, right: unknown) => unknown
 }
 
 /** Marks of a stored record. */

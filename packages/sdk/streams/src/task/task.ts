@@ -223,8 +223,10 @@ export class Task {
   }
 
   /** The current state of a store, with the changes that are not committed yet. */
-  store(name: string): Store<unknown, unknown> | undefined {
-    return this.stores.get(name)
+  store(name: string): Store<unknown, unknown> {
+    const store = this.stores.get(name)
+    if (store === undefined) throw new Error(`there is no store ${name}`)
+    return store
   }
 
   /** The watermark of each topic that the task reads; -Infinity before the first record. */
