@@ -34,6 +34,7 @@ export interface EventOptions {
 export interface EventSettings {
   readonly config: EventConfig
   readonly source: Schema
+  readonly signals: SignalTable
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
   readonly keyOf: (table: Table) => readonly Column[]
@@ -64,6 +65,7 @@ export class ChangeEvents {
     this.settings = {
       config,
       source,
+      signals: this.signals,
       rules: new ColumnRules(config, properties),
       includesColumn: filterOf(config['column.include.list'], config['column.exclude.list']),
       keyOf: keyColumns(config['message.key.columns']),

@@ -39,7 +39,13 @@ export class TableEvents {
         ...settings.rules.apply(table.path, column),
       })),
     )
-    this.columns = new Set([...table.key, ...[...this.keyParts, ...this.parts].map(({ column }) => column)])
+    // Column filters apply to the records of the signaling table, not to its signals.
+    const signalColumns = settings.signals.has(table.path) ? table.columns.map(({ name }) => name) : []
+    this.columns = new Set([
+      ...table.key,
+      ...signalColumns,
+      ...[...this.keyParts, ...this.parts].map(({ column }) => column),
+    ])
   }
 
   /** The records of a change, in order: none if it is skipped, and three if the key has changed. */

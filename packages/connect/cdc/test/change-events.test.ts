@@ -238,3 +238,14 @@ describe('the check of a configuration', () => {
     expect(problemsOf({ converters: 'isbn' })).toEqual(['converters'])
   })
 })
+
+it('reads all columns of the signaling table, whatever the column filters say', () => {
+  const events = eventsOf({ 'signal.data.collection': 'public.signals', 'column.include.list': 'public.orders.id' })
+  const columns = ['id', 'type', 'data'].map((name) => ({ name, schema: TEXT, type: { name: 'text' } }))
+  expect([...events.table({ path: ['public', 'signals'], columns, key: ['id'] }).columns]).toEqual([
+    'id',
+    'type',
+    'data',
+  ])
+  expect([...events.table(ORDERS).columns]).toEqual(['id'])
+})

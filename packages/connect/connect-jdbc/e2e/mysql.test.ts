@@ -1,6 +1,6 @@
 import { DECIMAL, runSink, runSource, TIME } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseConnectionUrl } from '../src/database/connection-url.ts'
 import { Session } from '../src/database/session.ts'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
@@ -39,6 +39,22 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     })
     expect(await source.take(5)).toMatchObject([1, 2, 3, 4, 5].map((id) => ({ value: { value: { id } } })))
     for (const limit of Object.keys(limits)) await place.ask(`SET GLOBAL ${limit} = DEFAULT`)
+  })
+
+  it('reads new rows from a server whose sessions keep transactions open', async () => {
+    await place.ask('CREATE TABLE polled (id INTEGER AUTO_INCREMENT PRIMARY KEY)')
+    await place.ask('INSERT INTO polled VALUES (1)')
+    await place.ask("SET GLOBAL autocommit = 0, GLOBAL completion_type = 'CHAIN'")
+    onTestFinished(async () => {
+      await place.ask('SET GLOBAL autocommit = 1, GLOBAL completion_type = DEFAULT')
+    })
+    const config = { 'connection.url': place.url, mode: 'incrementing', 'topic.prefix': 'shop-' }
+    await using run = await runSource(jdbcSource, { ...config, 'table.whitelist': 'polled', 'poll.interval.ms': '50' })
+    await run.take(1)
+    // The source keeps its session, and the insert gets a new one.
+    await place.ask('SET GLOBAL autocommit = 1')
+    await place.ask('INSERT INTO polled VALUES (2)')
+    expect(await run.take(1)).toMatchObject([{ value: { value: { id: 2 } } }])
   })
 
   it('stores and reads its own types exactly', async () => {

@@ -55,3 +55,10 @@ it('stores the other records once when a trigger undoes the whole transaction', 
   ])
   expect((await place.ask('SELECT n FROM undone')).map(({ n }) => n)).toEqual(['1', '3', '4', '6'])
 })
+
+it('rejects a plain row when the table name needs a change event', async () => {
+  await using database = await openFile()
+  await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'table.name.format': '${source.table}' })
+  await run.put([{ topic: 'orders', value: { schema: null, value: { id: 1 } } }])
+  expect(run.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('no source block')])
+})

@@ -36,9 +36,10 @@ import { countOf, literal, type Statement, statementOf } from './mysql-statement
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
 
-/** Rejects values that do not fit, as other databases do, stores a zero in an auto-increment column as it is, and returns all rows. */
+/** Rejects values that do not fit, as other databases do, stores a zero in an auto-increment column as it is, returns all rows, and leaves no transaction open. */
 const SESSION = `SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION', net_write_timeout = 31536000,
-  sql_select_limit = 18446744073709551615, sql_big_selects = 1`
+  sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1, completion_type = 'NO_CHAIN', sql_safe_updates = 0,
+  sql_auto_is_null = 0`
 
 /** Statement timeouts meant for other applications would abort long queries on every retry. MySQL has one, MariaDB the other; 0 disables them. */
 const LIMITS = "'max_statement_time', 'max_execution_time'"

@@ -112,7 +112,7 @@ export class RecordWriter {
     for (const step of steps) {
       const { record, event, left } = step
       try {
-        const table = this.hasEffect(event) ? this.names.of(record.topic, event.source) : null
+        const table = this.hasEffect(event) ? this.names.of(record, event.source) : null
         if (table === null) placed.push(step)
         else if (event.operation !== 'truncate')
           placed.push({ record, event, left, table, layout: this.layouts.of(record, event) })

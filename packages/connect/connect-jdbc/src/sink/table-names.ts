@@ -1,3 +1,4 @@
+import { isTombstone, type SinkRecord } from '@millrace/connect'
 import { RefusedError, SetupError, type TableName } from '../database/database.ts'
 import { nameParts, tableOf } from '../database/table-name.ts'
 import type { Fields } from './change-event.ts'
@@ -15,11 +16,17 @@ export class TableNames {
   }
 
   /** Null if the format needs a change event and the record is the tombstone after a deletion. */
-  of(topic: string, source: Fields | null): TableName | null {
+  of(record: SinkRecord, source: Fields | null): TableName | null {
+    const { topic } = record
     const { tableFormat, joinsTopic } = this.settings
     const named = tableFormat.replaceAll('${topic}', joinsTopic ? topic.replaceAll('.', '_') : topic)
     if (!named.includes('${source.')) return this.parsed(named)
-    if (source === null) return null
+    if (source === null) {
+      if (isTombstone(record)) return null
+      throw new RefusedError(
+        `The record has no source block, which table.name.format=${tableFormat} needs. Send whole change events, without ExtractNewRecordState, or name the table by \${topic}.`,
+      )
+    }
     return this.parsed(
       named.replaceAll(SOURCE, (_, field: string) => {
         const value = source[field]

@@ -69,7 +69,7 @@ export class JdbcVerifier implements SinkVerifier {
     const { deletes, truncates, keyMode, mode } = this.settings
     const event = changeEvent(record.value)
     const hasEffect = { write: true, delete: deletes, truncate: truncates, none: false }[event.operation]
-    const name = hasEffect ? this.names.of(record.topic, event.source) : null
+    const name = hasEffect ? this.names.of(record, event.source) : null
     if (name === null) return []
     const table = plainName(name)
     this.notePosition(record, event, table)
