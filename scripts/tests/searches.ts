@@ -50,9 +50,10 @@ const SECURED_FILES = TEST_FILES.filter(
   return /^packages\/(cli|sdk|connect|services)\//.test(folders) ? [{ path, part: partOf(path) }] : []
 })
 
-/** The round trips of connectors span packages, and are also a part of their own. So are the queries that PostgreSQL judges. */
+/** The round trips of connectors span packages, and are also a part of their own. So are the queries that PostgreSQL judges, and the random DDL. */
 function randomParts(path: string): readonly string[] {
   if (path.endsWith('postgres-queries.test.ts')) return [partOf(path), 'sql']
+  if (/connect.*random-(?:ddl|migrations)/.test(path)) return [partOf(path), `${partOf(path)}-ddl`]
   return /connect.*round-trips/.test(path) ? [partOf(path), 'round-trips'] : [partOf(path)]
 }
 

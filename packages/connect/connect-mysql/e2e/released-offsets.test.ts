@@ -12,12 +12,18 @@ const COLUMNS = [
 const ADDED = { name: 'b', type: 'int', charset: null, isOptional: true, default: null }
 const UNKNOWN = { columns: [], key: [], isExpected: true }
 
-/** What a version has that the other one has not. */
+/** What a version has that the others lack. */
 const RELEASES = [
   { release: 'bfbfe45b', table: {}, column: {}, transaction: {} },
   {
     release: '3521d7e3',
     table: { charset: 'utf8mb4' },
+    column: { charset: 'utf8mb4' },
+    transaction: { transaction_rows: 1 },
+  },
+  {
+    release: '3bae461c',
+    table: { charset: 'utf8mb4', hasPrimaryKey: true },
     column: { charset: 'utf8mb4' },
     transaction: { transaction_rows: 1 },
   },
@@ -95,6 +101,14 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
       await sql("INSERT INTO t VALUES (3, 'x', 30)", 'ALTER TABLE t RENAME COLUMN b TO c')
       const version = { columns: [...COLUMNS, { ...ADDED, ...column }], key: ['id'], ...table, since, isExpected: true }
       expect(await changes(1, { ...since, server_id: 1 }, [version])).toEqual([['c', { id: 3, a: 'x', b: 30 }]])
+    })
+
+    it('with a default in the spelling of its statement', async () => {
+      const since = await sql("ALTER TABLE t ADD b bigint DEFAULT '1.00'")
+      await sql("INSERT INTO t (id, a) VALUES (3, 'x')")
+      const columns = [...COLUMNS, { ...ADDED, type: 'bigint', default: '1.00' }]
+      const version = { columns, key: ['id'], ...table, since }
+      expect(await changes(1, since, [version])).toEqual([['c', { id: 3, a: 'x', b: 1 }]])
     })
 
     it('before and after a swap whose columns it did not know', async () => {

@@ -137,6 +137,10 @@ describe('a table that is altered', () => {
     ['CHANGE a b INT, CHANGE b a INT NOT NULL', ['id INT', 'b INT', 'a INT'], ['id']],
     ['RENAME COLUMN a TO id, RENAME COLUMN id TO a', ['a INT', 'id TEXT', 'b INT'], ['a']],
     ['CHANGE a c INT, ADD a BIGINT AFTER c, MODIFY b INT FIRST', ['b INT', 'id INT', 'c INT', 'a BIGINT'], ['id']],
+    ['RENAME COLUMN IF EXISTS a TO c, RENAME COLUMN IF EXISTS x TO y', ['id INT', 'c TEXT', 'b INT'], ['id']],
+    ['ADD period INT, ADD CONSTRAINT CHECK (b > 0)', ['id INT', 'a TEXT', 'b INT', 'period INT'], ['id']],
+    ['ADD IF NOT EXISTS (a INT, c INT, INDEX (c))', ['id INT', 'a TEXT', 'b INT', 'c INT'], ['id']],
+    ['ADD c INT, ADD d INT, MODIFY c TEXT', ['id INT', 'a TEXT', 'b INT', 'd INT', 'c TEXT'], ['id']],
     ['DROP a, ADD a INT FIRST', ['a INT', 'id INT', 'b INT'], ['id']],
     ['ADD INDEX (b), DROP INDEX i, ENGINE=InnoDB, ALGORITHM=INPLACE', ['id INT', 'a TEXT', 'b INT'], ['id']],
   ])('by %s', (clauses, columns, key) => {

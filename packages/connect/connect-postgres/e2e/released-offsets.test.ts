@@ -26,15 +26,22 @@ const RELEASES: Readonly<Record<string, Release>> = {
     await sql.query('CREATE PUBLICATION dbz_publication FOR ALL TABLES')
     return {}
   },
-  '3521d7e3': async (sql, slot) => {
-    await sql.query(`CREATE PUBLICATION dbz_publication FOR TABLE ONLY items, ONLY signals;
-      CREATE PUBLICATION dbz_publication_inserts WITH (publish = 'insert, truncate')`)
-    const { rows } = await sql.query<{ place: string; id: number }>(`SELECT 'items'::regclass::oid AS id,
-      pg_current_wal_insert_lsn() || ' as ' || oid AS place FROM pg_publication WHERE pubname = 'dbz_publication'`)
-    const comment = `The tables are chosen by the connector with the slot ${slot}, created at ${rows[0]?.place}`
-    await sql.query(`COMMENT ON PUBLICATION dbz_publication IS '${comment}'`)
-    return { table_keys: `{"${rows[0]?.id}":["id"]}` }
+  '3521d7e3': async (sql, slot) => ({ table_keys: `{"${await createOwnPublications(sql, slot)}":["id"]}` }),
+  '3bae461c': async (sql, slot) => {
+    const id = await createOwnPublications(sql, slot)
+    return { table_keys: `{"${id}":["id"]}`, table_ids: `{"public.items":[${id}]}` }
   },
+}
+
+/** Returns the OID of `items`. */
+async function createOwnPublications(sql: Client, slot: string): Promise<number> {
+  await sql.query(`CREATE PUBLICATION dbz_publication FOR TABLE ONLY items, ONLY signals;
+      CREATE PUBLICATION dbz_publication_inserts WITH (publish = 'insert, truncate')`)
+  const { rows } = await sql.query<{ place: string; id: number }>(`SELECT 'items'::regclass::oid AS id,
+      pg_current_wal_insert_lsn() || ' as ' || oid AS place FROM pg_publication WHERE pubname = 'dbz_publication'`)
+  const comment = `The tables are chosen by the connector with the slot ${slot}, created at ${rows[0]?.place}`
+  await sql.query(`COMMENT ON PUBLICATION dbz_publication IS '${comment}'`)
+  return rows[0]?.id ?? 0
 }
 
 /** A message in the slot: `I` for a new row, `M` for a logical message. */

@@ -15,7 +15,7 @@ type Value = string | number | null
  * wait while the connector is not reading, because of backpressure from the topics or because another connection reads ahead.
  */
 const SESSION = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', wait_timeout = 31536000, lock_wait_timeout = 31536000,
-  net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1`
+  net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1, completion_type = 'NO_CHAIN'`
 
 /** Timeouts meant for applications, which would abort a long snapshot on every attempt. MySQL and MariaDB have different ones; 0 disables them. */
 const LIMITS = [

@@ -1,6 +1,7 @@
 import { parseType } from '../tables/sql-type.ts'
 import { type ColumnShape, type TableShape, TEXT } from '../tables/shape.ts'
-import { readColumn, readDefault, tableCharset } from './column-definition.ts'
+import { readColumn, tableCharset } from './column-definition.ts'
+import { readDefault } from './default-clause.ts'
 import type { Path } from './statement.ts'
 import { listed, type Token, Tokens } from './tokens.ts'
 
@@ -14,6 +15,8 @@ interface DraftColumn {
 /** A table while a statement changes it. */
 interface Draft {
   columns: DraftColumn[]
+  /** The lowercase names that `IF NOT EXISTS` finds: those before the statement, even if it drops them, and those that it adds. */
+  readonly names: Set<string>
   key: readonly DraftColumn[]
   hasPrimaryKey: boolean
   /** The default for columns that specify none; null if it is unknown. */
@@ -37,7 +40,8 @@ export function alteredShape(shape: TableShape, clauses: readonly (readonly Toke
   const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))
   key.sort((one, other) => shape.key.indexOf(one.old ?? '') - shape.key.indexOf(other.old ?? ''))
   const hasPrimaryKey = shape.hasPrimaryKey === true
-  const draft: Draft = { columns, key, hasPrimaryKey, charset: shape.charset ?? null, places: [], keys: [] }
+  const names = new Set(shape.columns.map(({ name }) => name.toLowerCase()))
+  const draft: Draft = { columns, names, key, hasPrimaryKey, charset: shape.charset ?? null, places: [], keys: [] }
   for (const clause of clauses) alter(draft, new Tokens(clause))
   for (const step of [...draft.places, ...draft.keys]) step()
   // MariaDB adds columns of a period to the key by itself.
@@ -50,14 +54,14 @@ export function alteredShape(shape: TableShape, clauses: readonly (readonly Toke
   }
 }
 
-/** The new path of a table that `ALTER TABLE … RENAME` moves. */
-export function newPath(table: Path, clauses: readonly (readonly Token[])[]): Path {
+/** The new path of a table that `ALTER TABLE … RENAME` moves. An unqualified name is in the session's `database`. */
+export function newPath(table: Path, clauses: readonly (readonly Token[])[], database: string = ''): Path {
   for (const clause of clauses) {
     const from = new Tokens(clause)
     if (!from.skip('RENAME') || ['COLUMN', 'INDEX', 'KEY'].some((word) => from.skip(word))) continue
     if (!from.skip('TO')) from.skip('AS')
     const first = from.name() ?? ''
-    return from.skip('.') ? [first, from.name() ?? ''] : [table[0], first]
+    return from.skip('.') ? [first, from.name() ?? ''] : [database || table[0], first]
   }
   return table
 }
@@ -66,49 +70,67 @@ function alter(draft: Draft, from: Tokens): void {
   if (from.skip('ADD')) add(draft, from)
   else if (from.skip('DROP', 'PRIMARY', 'KEY')) keepKey(draft, [])
   else if (from.skip('DROP')) drop(draft, from)
-  else if (from.skip('MODIFY')) {
-    skipColumn(from)
-    replace(draft, from.next?.text ?? '', from)
-  } else if (from.skip('CHANGE')) {
-    skipColumn(from)
-    replace(draft, from.name() ?? '', from)
-  } else if (from.skip('RENAME', 'COLUMN')) {
+  else if (from.startsWith('MODIFY') || from.startsWith('CHANGE')) redefine(draft, from)
+  else if (from.skip('RENAME', 'COLUMN')) {
+    from.skip('IF', 'EXISTS')
     const column = columnAt(draft, from.name() ?? '')
     from.skip('TO')
     if (column !== null) column.now = { ...column.now, name: from.name() ?? '' }
-  } else if (from.skip('ALTER')) changeDefault(draft, from)
+  } else if (from.skip('ALTER')) draft.keys.push(() => changeDefault(draft, from))
   else changeCharset(draft, from)
 }
 
-/** Returns whether the clause applies only to a column that does not exist yet. */
+/** Returns whether the clause has `IF EXISTS` or `IF NOT EXISTS`. */
 function skipColumn(from: Tokens): boolean {
   from.skip('COLUMN')
-  const isForNew = from.skip('IF', 'NOT', 'EXISTS')
-  if (!isForNew) from.skip('IF', 'EXISTS')
-  return isForNew
+  return from.skip('IF', 'NOT', 'EXISTS') || from.skip('IF', 'EXISTS')
 }
 
-const NO_COLUMN = ['INDEX', 'KEY', 'FULLTEXT', 'SPATIAL', 'FOREIGN', 'CHECK', 'PARTITION', 'PERIOD', 'SYSTEM']
+/** `period`, `system` and `vector` alone are valid column names. */
+const NO_COLUMN = [
+  'INDEX',
+  'KEY',
+  'FULLTEXT',
+  'SPATIAL',
+  'FOREIGN',
+  'CHECK',
+  'CONSTRAINT',
+  'PARTITION',
+  'PERIOD FOR',
+  'PERIOD IF',
+  'SYSTEM VERSIONING',
+  'VECTOR INDEX',
+  'VECTOR KEY',
+  'VECTOR (',
+]
+
+function namesColumn(from: Tokens): boolean {
+  return !NO_COLUMN.some((words) => from.startsWith(...words.split(' ')))
+}
 
 function add(draft: Draft, from: Tokens): void {
-  if (
-    from.skip('CONSTRAINT') &&
-    from.next?.text.toUpperCase() !== 'PRIMARY' &&
-    from.next?.text.toUpperCase() !== 'UNIQUE'
-  )
-    from.name()
+  if (from.skip('CONSTRAINT')) {
+    from.skip('IF', 'NOT', 'EXISTS')
+    if (!['PRIMARY', 'UNIQUE', 'FOREIGN', 'CHECK'].some((word) => from.startsWith(word))) from.name()
+  }
   if (from.skip('PRIMARY', 'KEY')) return void draft.keys.push(() => setKey(draft, from))
   if (from.skip('UNIQUE')) return void draft.keys.push(() => addUnique(draft, from))
-  if (from.next?.kind === 'word' && NO_COLUMN.includes(from.next.text.toUpperCase())) return
+  if (!namesColumn(from)) return
   const isForNew = skipColumn(from)
-  if (isForNew && columnAt(draft, from.next?.text ?? '') !== null) return
   const group = from.group()
   for (const part of group === null ? [from] : listed(group).map((one) => new Tokens(one))) {
-    const { column, isKey, isPrimary, after } = readColumn(part)
-    const added: DraftColumn = { old: null, now: column }
-    draft.places.push(() => place(draft, added, after))
-    if (isKey) draft.keys.push(() => addKey(draft, [added], isPrimary))
+    if (isForNew && draft.names.has(part.next?.text.toLowerCase() ?? '')) continue
+    if (group === null) addColumn(draft, part)
+    else add(draft, part)
   }
+}
+
+function addColumn(draft: Draft, from: Tokens): void {
+  const { column, isKey, isPrimary, after } = readColumn(from)
+  const added: DraftColumn = { old: null, now: column }
+  draft.names.add(column.name.toLowerCase())
+  draft.places.push(() => place(draft, added, after))
+  if (isKey) draft.keys.push(() => addKey(draft, [added], isPrimary))
 }
 
 /** Moves a column after the one with this name: empty for the first position, null for the last. */
@@ -158,11 +180,24 @@ function columnAt({ columns }: Draft, name: string): DraftColumn | null {
   return columns.find(({ old }) => old?.toLowerCase() === name.toLowerCase()) ?? null
 }
 
-function replace(draft: Draft, old: string, from: Tokens): void {
-  const changed = columnAt(draft, old)
+function redefine(draft: Draft, from: Tokens): void {
+  const renames = from.take()?.text.toUpperCase() === 'CHANGE'
+  const isConditional = skipColumn(from)
+  const changed = columnAt(draft, (renames ? from.name() : from.next?.text) ?? '')
+  if (changed !== null) return replace(draft, changed, from)
+  const name = from.next?.text.toLowerCase() ?? ''
+  if (isConditional || !draft.names.has(name)) return
+  // MariaDB lets a statement redefine a column that it adds, and adds it anew.
+  draft.places.push(() => {
+    draft.columns = draft.columns.filter(({ now }) => now.name.toLowerCase() !== name)
+  })
+  addColumn(draft, from)
+}
+
+function replace(draft: Draft, changed: DraftColumn, from: Tokens): void {
   const { column, isKey, isPrimary, after } = readColumn(from)
-  if (changed === null) return
   changed.now = column
+  draft.names.add(column.name.toLowerCase())
   if (after !== null)
     draft.places.push(() => {
       draft.columns.splice(draft.columns.indexOf(changed), 1)
@@ -177,8 +212,8 @@ function replace(draft: Draft, old: string, from: Tokens): void {
 }
 
 function drop(draft: Draft, from: Tokens): void {
-  const isOther = ['INDEX', 'KEY', 'FOREIGN', 'CONSTRAINT', 'CHECK', 'PARTITION'].some((word) => from.skip(word))
-  if (isOther) {
+  if (!namesColumn(from)) {
+    from.take()
     from.skip('IF', 'EXISTS')
     if (from.name()?.toUpperCase() === 'PRIMARY') keepKey(draft, [])
     return
@@ -194,10 +229,12 @@ function drop(draft: Draft, from: Tokens): void {
 
 function changeDefault(draft: Draft, from: Tokens): void {
   skipColumn(from)
-  const column = columnAt(draft, from.name() ?? '')
-  if (column === null) return
-  const isSet = from.skip('SET', 'DEFAULT')
-  if (isSet || from.skip('DROP', 'DEFAULT')) column.now = { ...column.now, default: isSet ? readDefault(from) : null }
+  const name = from.name() ?? ''
+  const column = columnAt(draft, name) ?? draft.columns[indexOf(draft.columns, name)]
+  if (column === undefined) return
+  const { now } = column
+  if (from.skip('SET', 'DEFAULT')) column.now = { ...now, default: readDefault(from, parseType(now.type)) }
+  else if (from.skip('DROP', 'DEFAULT')) column.now = { ...now, default: null }
 }
 
 /** `CONVERT TO CHARACTER SET` changes the columns, too; otherwise only new ones get the character set. */
@@ -208,6 +245,12 @@ function changeCharset(draft: Draft, from: Tokens): void {
   // The database's default, which the statement does not name.
   draft.charset = found === 'default' ? null : found
   if (!converts) return
-  for (const column of draft.columns)
-    if (TEXT.test(parseType(column.now.type).name)) column.now = { ...column.now, charset: draft.charset }
+  const { charset } = draft
+  // This includes the columns that the same statement adds.
+  draft.keys.push(() => {
+    for (const column of draft.columns) {
+      const { name } = parseType(column.now.type)
+      if (TEXT.test(name) && column.now.charset !== 'binary') column.now = { ...column.now, charset }
+    }
+  })
 }

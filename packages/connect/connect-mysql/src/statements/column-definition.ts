@@ -1,5 +1,6 @@
-import { parseType } from '../tables/sql-type.ts'
+import { parseType, type SqlType } from '../tables/sql-type.ts'
 import type { ColumnShape } from '../tables/shape.ts'
+import { readDefault } from './default-clause.ts'
 import type { Token, Tokens } from './tokens.ts'
 
 export interface ColumnDefinition {
@@ -19,11 +20,10 @@ export function readColumn(from: Tokens): ColumnDefinition {
   const sizes = from.group()
   if (sizes !== null) type += `(${sizes.map(written).join('')})`
   for (let sign = signOf(from); sign !== ''; sign = signOf(from)) type += sign
-  const found = readAttributes(from)
+  const found = readAttributes(from, parseType(type))
   const { name: plain } = parseType(type)
   const isSerial = plain === 'serial'
-  const named = found.charset ?? (isNational ? 'utf8mb3' : null)
-  const charset = named === 'binary' ? null : named
+  const charset = found.charset ?? (isNational ? 'utf8mb3' : null)
   return {
     column: {
       name,
@@ -58,12 +58,14 @@ const LONG_NAMES = [
 ] as const
 
 function signOf(from: Tokens): string {
+  from.skip('SIGNED')
   if (from.skip('UNSIGNED')) return ' unsigned'
   return from.skip('ZEROFILL') ? ' zerofill' : ''
 }
 
+/** The server strips trailing spaces from labels. */
 function written({ kind, text }: Token): string {
-  return kind === 'text' ? `'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'` : text
+  return kind === 'text' ? `'${text.replace(/ +$/, '').replaceAll('\\', '\\\\').replaceAll("'", "''")}'` : text
 }
 
 interface Attributes {
@@ -75,7 +77,7 @@ interface Attributes {
   after: string | null
 }
 
-function readAttributes(from: Tokens): Attributes {
+function readAttributes(from: Tokens, type: SqlType): Attributes {
   const found: Attributes = {
     isOptional: true,
     isPrimary: false,
@@ -86,12 +88,19 @@ function readAttributes(from: Tokens): Attributes {
   }
   while (from.next !== null) {
     if (from.skip('NOT', 'NULL')) found.isOptional = false
-    else if (from.skip('DEFAULT')) found.default = readDefault(from)
-    else if (from.skip('PRIMARY', 'KEY')) found.isPrimary = true
+    else if (from.skip('SERIAL', 'DEFAULT', 'VALUE')) found.isNumbered = true
+    // Neither a primary key nor the column's default.
+    else if (from.skip('UNIQUE', 'KEY') || from.skip('SET', 'DEFAULT')) continue
+    else if (from.skip('REFERENCES')) from.name()
+    else if (from.skip('DEFAULT')) found.default = readDefault(from, type)
+    else if (from.skip('KEY')) found.isPrimary = true
     else if (from.skip('AUTO_INCREMENT')) found.isNumbered = true
     else if (from.skip('CHARACTER', 'SET') || from.skip('CHAR', 'SET') || from.skip('CHARSET'))
       found.charset = from.name()?.toLowerCase() ?? null
     else if (from.skip('COLLATE')) found.charset ??= charsetOf(from.name() ?? '')
+    else if (from.skip('ASCII')) found.charset = 'latin1'
+    else if (from.skip('UNICODE')) found.charset = 'ucs2'
+    else if (from.skip('BYTE')) found.charset = 'binary'
     else if (from.skip('FIRST')) found.after = ''
     else if (from.skip('AFTER')) found.after = from.name()
     // Anything in parentheses belongs to an expression.
@@ -118,30 +127,4 @@ export function tableCharset(from: Tokens): string | null {
     }
   }
   return null
-}
-
-/** A literal after `DEFAULT`, as information_schema has it; null for NULL and expressions. */
-export function readDefault(from: Tokens): string | null {
-  if (from.group() !== null || from.skip('NULL')) return null
-  if (from.skip('TRUE')) return '1'
-  if (from.skip('FALSE')) return '0'
-  for (const now of ['CURRENT_TIMESTAMP', 'NOW', 'LOCALTIME', 'LOCALTIMESTAMP'])
-    if (from.skip(now)) {
-      from.group()
-      return 'CURRENT_TIMESTAMP'
-    }
-  const isNegative = from.skip('-')
-  if (!isNegative) from.skip('+')
-  const token = from.take()
-  if (token === null) return null
-  const isBits = token.kind === 'word' && /^[bx]$/i.test(token.text) && from.next?.kind === 'text'
-  if (isBits) return bytesOf(token.text, from.take()?.text ?? '').toString('latin1')
-  // A word before a string is a character set introducer. Otherwise it is a function or column, which MariaDB allows without parentheses.
-  if (token.kind !== 'text' && !/^[\d.]/.test(token.text)) return from.next?.kind === 'text' ? readDefault(from) : null
-  return `${isNegative ? '-' : ''}${token.text}`
-}
-
-function bytesOf(notation: string, digits: string): Buffer {
-  const hex = notation.toLowerCase() === 'x' ? digits : BigInt(`0b${digits || '0'}`).toString(16)
-  return Buffer.from(hex.padStart(2 * Math.ceil(hex.length / 2), '0'), 'hex')
 }

@@ -67,7 +67,7 @@ export function readStatement(sql: string, database: string, runsComment: RunsCo
       while (from.skip('ONLINE') || from.skip('OFFLINE') || from.skip('IGNORE'));
       if (!from.skip('TABLE')) return null
       from.skip('IF', 'EXISTS')
-      return altered(withoutWait(table(), from), listed(from.rest()))
+      return altered(withoutWait(table(), from), listed(from.rest()), database)
     case 'DROP':
       return drop(from, table)
     case 'RENAME':
@@ -89,8 +89,8 @@ function withoutWait(table: Path, from: Tokens): Path {
   return table
 }
 
-function altered(table: Path, clauses: readonly (readonly Token[])[]): Statement {
-  return { kind: 'alter', table, to: newPath(table, clauses), clauses }
+function altered(table: Path, clauses: readonly (readonly Token[])[], database?: string): Statement {
+  return { kind: 'alter', table, to: newPath(table, clauses, database), clauses }
 }
 
 function create(from: Tokens, table: () => Path): Statement | null {

@@ -13,7 +13,7 @@ const PARTS = new RegExp(
     String.raw`/\*(?<marker>M?!)(?<version>\d*)|/\*[\s\S]*?\*/|\*/`,
     String.raw`\`(?<name>(?:[^\`]|\`\`)*)\``,
     String.raw`'(?<single>(?:[^'\\]|''|\\[\s\S])*)'|"(?<double>(?:[^"\\]|""|\\[\s\S])*)"`,
-    String.raw`(?<word>\d+\.\d+(?:e[-+]?\d+)?(?![\w$])|[\w$\u0080-\uffff]+)`,
+    String.raw`(?<word>(?:\d+\.\d*|\d+|(?<![\w$\`\x22\u0080-\uffff])\.\d+)(?:[eE][-+]?\d+)?(?![\w$\u0080-\uffff])|[\w$\u0080-\uffff]+)`,
     String.raw`(?<symbol>[\s\S])`,
   ].join('|'),
   'g',
@@ -34,7 +34,7 @@ export function tokensOf(sql: string, runsComment: RunsComment): readonly Token[
       }
     } else if (name !== undefined) tokens.push({ kind: 'name', text: name.replaceAll('``', '`') })
     else if (single !== undefined || double !== undefined)
-      tokens.push({ kind: 'text', text: unquoted(single ?? double ?? '') })
+      tokens.push({ kind: 'text', text: unquoted(single ?? double ?? '', single === undefined ? '"' : "'") })
     else if (word !== undefined) tokens.push({ kind: 'word', text: word })
     else if (symbol !== undefined) tokens.push({ kind: 'symbol', text: symbol })
   }
@@ -58,12 +58,17 @@ export class Tokens {
     return this.all[this.at++] ?? null
   }
 
-  /** Consumes these words or characters if they come next. */
-  skip(...expected: readonly string[]): boolean {
-    const isNext = expected.every((text, index) => {
+  /** Whether these words or characters come next. */
+  startsWith(...expected: readonly string[]): boolean {
+    return expected.every((text, index) => {
       const token = this.all[this.at + index]
       return (token?.kind === 'word' || token?.kind === 'symbol') && token.text.toUpperCase() === text
     })
+  }
+
+  /** Consumes these words or characters if they come next. */
+  skip(...expected: readonly string[]): boolean {
+    const isNext = this.startsWith(...expected)
     if (isNext) this.at += expected.length
     return isNext
   }

@@ -151,16 +151,18 @@ function mySqlDefault({ type, value, extra }: ColumnRow): string | null {
 /** MariaDB has the default as an SQL literal or expression. */
 function mariaDbDefault({ type, value }: ColumnRow): string | null {
   if (value === null || value === 'NULL') return null
-  if (NOW.test(value) || /^-?[\d.]+(?:e[+-]?\d+)?$/i.test(value)) return value
+  if (NOW.test(value)) return /^(?:date|time)/.test(type) ? value : null
+  if (/^-?[\d.]+(?:e[+-]?\d+)?$/i.test(value)) return value
   const [, text] = /^'(.*)'$/s.exec(value) ?? []
   if (text !== undefined) return literalOf(type, unquoted(text))
   return value.startsWith("b'") ? literalOf(type, value) : null
 }
 
 /** Bits and bytes are written as `b'101'` and `0x6162`; the result has them as `latin1`. */
-function literalOf(type: string, value: string): string {
+function literalOf(type: string, value: string): string | null {
   const { name, sizes } = parseType(type)
   if (name === 'bit') {
+    if (!/^b'[01]*'$/.test(value)) return null
     const bits = BigInt(`0b${value.replace(/^b'|'$/g, '') || '0'}`)
     return Buffer.from(bits.toString(16).padStart(2 * Math.ceil((sizes[0] ?? 1) / 8), '0'), 'hex').toString('latin1')
   }

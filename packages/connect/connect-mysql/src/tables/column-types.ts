@@ -11,6 +11,7 @@ import {
 } from '@millrace/cdc'
 import { type Schema, STRING } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
+import { hasBinaryDefault, normalizeDefault } from './defaults.ts'
 import { geometryType, vectorType } from './geometry.ts'
 import type { ColumnShape } from './shape.ts'
 import { isGeometry, parseType, type SqlType } from './sql-type.ts'
@@ -40,8 +41,8 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const parse = textParser(type)
   const typed: Schema = Object.freeze({ ...plain, ...(shape.isOptional && { optional: true }) })
   const toValue = (raw: unknown): unknown => (raw === null ? null : convert(raw))
-  const byDefault = shape.default === null ? null : toValue(defaultOf(type, shape.default, parse))
-  const hasDefault = byDefault !== null || (shape.default !== null && !shape.isOptional)
+  const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
+  const hasDefault = byDefault !== undefined && (byDefault !== null || !shape.isOptional)
   const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? neutralValue(typed) }) : typed
   // Zero dates such as 0000-00-00 become null, even in NOT NULL columns.
   const missing = neutralValue(schema)
@@ -55,10 +56,17 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   }
 }
 
-/** Null if the server computes it, such as `CURRENT_TIMESTAMP`. Bytes are written as `latin1`. */
-function defaultOf({ name }: SqlType, text: string, parse: ColumnValues['parse']): unknown {
-  if (/^current_timestamp/i.test(text)) return null
-  return parse(Buffer.from(text, name === 'bit' || name.endsWith('binary') ? 'latin1' : 'utf8'))
+/** Null for `CURRENT_TIMESTAMP` and zero dates, and undefined if there is no default or it cannot be parsed. */
+function defaultValue(type: SqlType, written: string | null, parse: (text: Buffer) => unknown): unknown {
+  if (written === null) return undefined
+  if (/^(?:date|time)/.test(type.name) && /^current_timestamp/i.test(written)) return null
+  const text = normalizeDefault(type, written)
+  try {
+    return text === null ? undefined : parse(Buffer.from(text, hasBinaryDefault(type) ? 'latin1' : 'utf8'))
+  } catch {
+    // Rows carry their own values, so a default is no reason to stop capture.
+    return undefined
+  }
 }
 
 function describedType({ name, sizes, isUnsigned }: SqlType): Column['type'] {

@@ -87,22 +87,38 @@ export function shapeOf(map: TableMap, others: readonly TableShape[], charsets: 
 /** The types that have a character set. */
 export const TEXT = /^(?:char|varchar|tinytext|text|mediumtext|longtext|enum|set)$/
 
-/** Adds the character sets of columns for which a statement names none: that of the table, or `standard` if it is unknown. */
-export function withCharsets(
+/** Completes a shape from statements with what the server decided. A character set that neither they nor the binlog name comes from the `current` table. */
+export function resolveShape(
   shape: TableShape,
   map: TableMap,
-  { charsets, standard }: { readonly charsets: Charsets; readonly standard: string },
+  { charsets, current }: { readonly charsets: Charsets; readonly current: TableShape | null },
 ): TableShape {
   const columns = shape.columns.map((written, at) => {
     const mapped = map.columns[at]
     // MariaDB keeps JSON as text.
     const isJsonText = mapped?.type === TYPE.blob && parseType(written.type).name === 'json'
     const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : written
+    const inCatalog = current?.columns.find(({ name }) => name === column.name)?.charset
     // MariaDB collations such as `uca1400_ai_ci` do not begin with a character set.
-    const named = [column.charset, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
+    const named = [column.charset, inCatalog, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
     const isKnown = mapped !== undefined && mapped.collation !== null
-    const name = isKnown ? textCharset(mapped, charsets) : (named ?? standard)
-    return { ...column, charset: TEXT.test(parseType(column.type).name) ? name : null }
+    const name = isKnown ? textCharset(mapped, charsets) : (named ?? current?.charset ?? charsets.standard)
+    const charset = TEXT.test(parseType(column.type).name) && name !== 'binary' ? name : null
+    if (mapped === undefined) return { ...column, charset }
+    // These can be NOT NULL implicitly, depending on the server and the session.
+    const isImplicit = column.isNumbered === true || mapped.type === TYPE.timestamp || shape.key.includes(column.name)
+    const { isOptional } = isImplicit ? mapped : column
+    return { ...column, type: resolveType(column.type, charset, mapped), charset, isOptional }
   })
-  return { ...shape, columns }
+  const isKeyValid = columns.every(({ name, isOptional }) => !isOptional || !shape.key.includes(name))
+  return { ...shape, columns, key: isKeyValid ? shape.key : [] }
+}
+
+/** The server chooses the size of `TEXT(n)` and `BLOB(n)`, widens text for a new character set, and makes text in the character set `binary` a binary type. */
+function resolveType(written: string, charset: string | null, mapped: MappedColumn): string {
+  const type = parseType(written)
+  const isResized =
+    /text$|blob$|^var/.test(type.name) && mapped.type === TYPE.blob && storageOf(type) !== storedAs(mapped)
+  const isBinary = charset === null && /char$|text$/.test(type.name) && storageOf(type) === storedAs(mapped)
+  return isResized || isBinary ? typeText(mapped, charset === null ? 0 : 1, []) : written
 }

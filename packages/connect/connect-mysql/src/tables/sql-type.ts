@@ -50,20 +50,31 @@ export function parseType(text: string): SqlType {
   if (name === 'enum' || name === 'set') return { name, sizes: [], isUnsigned: false, labels: labelsOf(rest) }
   const [, sizes = ''] = /^\(([\d\s,]+)\)/.exec(rest) ?? []
   const numbers = sizes === '' ? [] : sizes.split(',').map(Number)
+  // FLOAT(p) gives the precision in bits.
+  const isDouble = name === 'float' && numbers.length === 1 && Number(sizes) > 24
   return {
-    name,
+    name: isDouble ? 'double' : name,
     sizes: sizes === '' && name === 'decimal' ? [10, 0] : numbers,
     isUnsigned: UNSIGNED.test(rest),
     labels: [],
   }
 }
 
-const ESCAPES: Readonly<Record<string, string>> = { '0': '\0', n: '\n', r: '\r', t: '\t', b: '\b', Z: '\x1a' }
+const ESCAPES: Readonly<Record<string, string>> = {
+  '0': '\0',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  b: '\b',
+  Z: '\x1a',
+  '%': '\\%',
+  _: '\\_',
+}
 
 /** The content of a string literal, without its quotes. */
-export function unquoted(text: string): string {
-  return text.replace(/''|""|\\(.)/gs, (pair, escaped?: string) =>
-    escaped === undefined ? (pair[0] as string) : (ESCAPES[escaped] ?? escaped),
+export function unquoted(text: string, quote: '"' | "'" = "'"): string {
+  return text.replace(quote === '"' ? /""|\\(.)/gs : /''|\\(.)/gs, (_, escaped?: string) =>
+    escaped === undefined ? quote : (ESCAPES[escaped] ?? escaped),
   )
 }
 

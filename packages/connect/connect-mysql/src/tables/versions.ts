@@ -8,7 +8,7 @@ import { type Effect, effectsOf } from '../statements/effects.ts'
 import type { Path, Statement } from '../statements/statement.ts'
 import { SchemaHistory, type SchemaHistoryParts, isSamePlace, type Place, type Version } from './schema-history.ts'
 import { parseType } from './sql-type.ts'
-import { fits, shapeOf, type TableShape, withCharsets } from './shape.ts'
+import { fits, resolveShape, shapeOf, type TableShape } from './shape.ts'
 
 export interface VersionsParts extends SchemaHistoryParts {
   readonly charsets: Charsets
@@ -99,9 +99,8 @@ export class TableVersions {
     const last = known.at(-1) ?? null
     if (last?.isExpected !== true && isFit(last)) return last
     const current = await this.parts.current(path)
-    const standard = current?.charset ?? charsets.standard
     const isKnown = last?.isExpected === true && last.columns.length > 0
-    const expected = isKnown ? withCharsets(last, map, { charsets, standard }) : null
+    const expected = isKnown ? resolveShape(last, map, { charsets, current }) : null
     const others = [current, expected, ...known.toReversed()].filter((one) => one !== null)
     const found = candidates(current, expected, map).find(isFit) ?? shapeOf(map, others, charsets)
     if (found === null) throw unknownVersion(path)
@@ -197,7 +196,8 @@ function candidates(
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...plain(expected), key: current.key }, current]
   // Without column names in the binlog, the current table may be a later version with the same storage types.
-  return map.key === null ? [expected, current] : [current, expected]
+  // With names, it may still have later defaults, and is preferred only for its unique key.
+  return map.key === null || expected.hasPrimaryKey ? [expected, current] : [current, expected]
 }
 
 /** Whether names, signedness and labels match: the metadata that a binlog without `FULL` omits. */

@@ -1,0 +1,47 @@
+import { HAS_SERVERS } from '@millrace/test-servers'
+import { describe, expect, it } from 'vitest'
+import { rowsOf, useDatabase } from './databases.ts'
+
+describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
+  const database = useDatabase('mariadb')
+
+  async function firstChange(...statements: readonly string[]) {
+    await database.run('SET GLOBAL binlog_row_metadata = DEFAULT')
+    await database.empty('shop')
+    await using run = await database.source('shop', { 'snapshot.mode': 'no_data' })
+    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await database.run('USE shop', ...statements)
+    const records = await run.take(1)
+    const fields = records[0]?.value.schema?.fields?.find(({ name }) => name === 'after')?.schema.fields
+    return { row: rowsOf(records)[0], defaults: fields?.map(({ schema }) => schema.default) }
+  }
+
+  it('gives fields the defaults that the server stores, and none that it cannot parse', async () => {
+    const { row, defaults } = await firstChange(
+      `CREATE TABLE t (id int PRIMARY KEY, a tinyint(1) DEFAULT b'0', b bigint DEFAULT '0.00', c decimal(5,2) DEFAULT .00,
+        d decimal(5,2) DEFAULT 0.125, e date DEFAULT '1970^01^02')`,
+      'INSERT INTO t (id) VALUES (1)',
+    )
+    expect(row).toEqual({ id: 1, a: 0, b: 0, c: '0.00', d: '0.13', e: 1 })
+    expect(defaults).toEqual([undefined, 0, 0, '0.00', '0.13', undefined])
+  })
+
+  it("keeps the database's character set for a column when its table gets another", async () => {
+    const { row } = await firstChange(
+      'CREATE TABLE t (id int PRIMARY KEY, a text)',
+      'ALTER TABLE t CHARSET latin1',
+      "INSERT INTO t VALUES (1, 'é')",
+    )
+    expect(row).toEqual({ id: 1, a: 'é' })
+  })
+
+  it("follows a table that an unqualified RENAME moves into the session's database", async () => {
+    const { row } = await firstChange(
+      'CREATE DATABASE staging',
+      'CREATE TABLE staging.t (id int PRIMARY KEY)',
+      'INSERT INTO staging.t VALUES (1)',
+      'ALTER TABLE staging.t RENAME TO t',
+    )
+    expect(row).toEqual({ id: 1 })
+  })
+})

@@ -1,0 +1,62 @@
+import { hasBinaryDefault, isNumeric } from '../tables/defaults.ts'
+import type { SqlType } from '../tables/sql-type.ts'
+import type { Tokens } from './tokens.ts'
+
+/** Reads the literal after `DEFAULT` as the text of a value of the column's type; null for NULL and expressions. */
+export function readDefault(from: Tokens, type: SqlType): string | null {
+  if (from.group() !== null || from.skip('NULL')) return null
+  if (from.skip('TRUE')) return fromNumber('1', type)
+  if (from.skip('FALSE')) return fromNumber('0', type)
+  if (['CURRENT_TIMESTAMP', 'NOW', 'LOCALTIME', 'LOCALTIMESTAMP'].some((now) => from.skip(now))) {
+    from.group()
+    return /^(?:date|time)/.test(type.name) ? 'CURRENT_TIMESTAMP' : null
+  }
+  const sign = from.skip('-') ? '-' : ''
+  from.skip('+')
+  const token = from.take()
+  if (token?.kind === 'text') return fromString(sign + token.text + readStrings(from), type)
+  if (token?.kind !== 'word') return null
+  const hasString = from.next?.kind === 'text'
+  const word = hasString && /^[bx]$/i.test(token.text) ? `0${token.text}${readStrings(from)}` : token.text
+  if (/^0(?:b[01]*|x[\da-f]*)$/i.test(word)) return sign + fromBytes(literalBytes(word), type)
+  if (/^[\d.]/.test(word)) return fromNumber(sign + word, type)
+  // A word before a literal is its character set or type. Otherwise it is a function or column, which MariaDB allows without parentheses.
+  return hasString || (word.startsWith('_') && /^(?:0[bx]|[bx]$)/i.test(from.next?.text ?? ''))
+    ? readDefault(from, type)
+    : null
+}
+
+/** Adjacent strings are one literal. */
+function readStrings(from: Tokens): string {
+  let text = ''
+  while (from.next?.kind === 'text') text += from.take()?.text ?? ''
+  return text
+}
+
+function fromString(text: string, type: SqlType): string {
+  return hasBinaryDefault(type) ? Buffer.from(text).toString('latin1') : text
+}
+
+function fromNumber(text: string, type: SqlType): string | null {
+  if (type.name === 'bit') return /^\d+$/.test(text) ? hexBytes(BigInt(text).toString(16)).toString('latin1') : null
+  // The string '0' is the year 2000.
+  if (type.name === 'year' && Number(text) === 0) return '0000'
+  // A number selects labels by position or by name, depending on the server.
+  if (type.labels.length > 0) return null
+  return text.replace(/^(-?)0*(?=\d)/, '$1').replace(/(?<=^-?)\./, '0.')
+}
+
+function fromBytes(bytes: Buffer, type: SqlType): string {
+  if (isNumeric(type)) return String(BigInt(`0x0${bytes.toString('hex')}`))
+  return bytes.toString(hasBinaryDefault(type) ? 'latin1' : 'utf8')
+}
+
+/** The bytes of `0x6162` or `0b101`. */
+function literalBytes(literal: string): Buffer {
+  const digits = literal.slice(2)
+  return hexBytes(/^0x/i.test(literal) ? digits : BigInt(`0b0${digits}`).toString(16))
+}
+
+function hexBytes(hex: string): Buffer {
+  return Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex')
+}
