@@ -142,6 +142,8 @@ describe('millrace connector', () => {
     expect(await connector('create', 'plain', '--config', file)).toMatchObject({ code: 0, stderr: '' })
     const { stdout } = await connector('create', 'plain', '--config', file, '--set', 'topics=calm', '--set', 'pin=1234')
     expect(stdout.split('\n').slice(1, -1)).toEqual(['  topics: was quiet, is now calm', '  pin: has a new value'])
+    writeFileSync(file, 'connector.class="file-sink"')
+    expect((await connector('create', 'plain', '--config', file)).stderr).toContain(':1: the quotation marks')
     await connector('delete', 'plain')
   })
 

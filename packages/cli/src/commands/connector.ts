@@ -182,7 +182,10 @@ function readConfigFile(path: string, fix: string): unknown {
   try {
     const text = readText(path)
     if (/\.json$/i.test(path) || /^\s*[[{"/]/.test(text)) return JSON.parse(text) as unknown
-    return Object.fromEntries(parseProperties(text).map(({ key, value }) => [key, value]))
+    const properties = parseProperties(text)
+    for (const { key, line } of properties.filter(({ value }) => /^(["']).*\1$/.test(value)))
+      note(`${path}:${line}: the quotation marks are part of the value of ${key}. A properties file needs none.`)
+    return Object.fromEntries(properties.map(({ key, value }) => [key, value]))
   } catch (error) {
     const format = error instanceof SyntaxError ? ' as JSON' : ''
     throw new UsageError(`${path} cannot be read${format}: ${(error as Error).message}`, fix)
