@@ -3,7 +3,7 @@ import { decodeValue, encodeValue, parseExactly, runSource } from '@millrace/con
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { S3Server } from '../../../core/s3/test/s3-server.ts'
 import { startTestRegistry } from '../../connect/test/converters/test-registry.ts'
-import { createConverter } from '../../connect/test/round-trips/converters.ts'
+import { createConverter, ZERO_FOR_NULL } from '../../connect/test/round-trips/converters.ts'
 import { s3Source } from '../src/index.ts'
 import type { Recording } from './golden/record-release.ts'
 import { SAMPLE, SAMPLE_VALUES } from './sample.ts'
@@ -35,7 +35,7 @@ describe.each(['bfbfe45b', '3521d7e3', '3bae461c'])('what %s has written', (rele
     onTestFinished(() => registry.close())
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(schema) }
     if (schema !== null) await fetch(`${registry.url}/subjects/orders-value/versions`, request)
-    const converter = createConverter(name, registry.url)
+    const converter = createConverter(name, registry.url, ZERO_FOR_NULL)
     const { value } = await converter.decode('orders', Buffer.from(record, 'base64'))
     expect(value).toEqual({ ...SAMPLE_VALUES[0], ...(name === 'ProtobufConverter' && { tags: ['a', '', ''] }) })
     expect(Buffer.from((await converter.encode('orders', SAMPLE[0]!))!).toString('base64')).toBe(record)

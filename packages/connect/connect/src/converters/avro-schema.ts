@@ -10,6 +10,7 @@ import {
   TIME,
   TIMESTAMP,
 } from '../schema.ts'
+import { defaultMark, withLegacyDefault } from './avro-legacy-defaults.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
@@ -193,7 +194,8 @@ function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; r
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
   // The default must belong to the first type of a union.
   const avro = plainAvro(schema, names)
-  return { type: optional === true ? [avro, 'null'] : avro, default: defaultJson(schema, given, names) }
+  const json = defaultJson(schema, given, names)
+  return { type: optional === true ? [avro, 'null'] : avro, default: json, ...defaultMark(schema, json) }
 }
 
 /** Avro writes bytes as a string with one character per byte, at any depth of a default. */
@@ -321,13 +323,15 @@ function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>):
   // A registry omits the namespace of a type inside another of that namespace.
   const name = isFreeName(full, NAMELESS) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? NAMELESS)
   const space = namespace(full)
+  const isFromConverter = 'connect.name' in avro || isFreeName(full, NAMELESS)
   known.set(full, RECURSIVE)
   const schema: Schema = {
     type: 'struct',
     ...(!isFreeName(name, NAMELESS) && { name }),
-    fields: fields.map(({ name: field, type, default: given }): Field => {
-      const own = schemaOfAvro(type, known, space)
-      return { name: field, schema: withDefault(own, given) }
+    fields: fields.map((field): Field => {
+      const own = schemaOfAvro(field.type, known, space)
+      const legacy = isFromConverter ? withLegacyDefault(own, field) : null
+      return { name: field.name, schema: legacy ?? withDefault(own, field.default) }
     }),
     ...metadataOf(avro),
   }

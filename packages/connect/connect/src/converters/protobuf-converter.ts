@@ -38,6 +38,11 @@ export const PROTOBUF_CONFIG = {
     default: false,
     doc: 'Declare nullable fields as wrapper messages such as google.protobuf.StringValue.',
   },
+  'zero.for.null.elements': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Write a null in a list as 0, false or an empty value. Otherwise the record fails.',
+  },
   'wrapper.for.raw.primitives': {
     type: 'BOOLEAN',
     default: true,
@@ -150,7 +155,10 @@ export class ProtobufConverter implements Converter {
     writePrefix(prefix, written.id)
     const isValue = schema.type !== 'struct'
     const wrapped: Schema = isValue ? { type: 'struct', fields: [{ name: 'value', schema }] } : schema
-    const write = messageWriter(wrapped, type, { nullIsDefault: !this.config['ignore.default.for.nullables'] })
+    const write = messageWriter(wrapped, type, {
+      nullIsDefault: !this.config['ignore.default.for.nullables'],
+      zeroForNullElements: this.config['zero.for.null.elements'],
+    })
     return (value) => type.encode(write(isValue ? { value } : value), protobuf.Writer.create().raw(prefix)).finish()
   }
 

@@ -197,13 +197,15 @@ class MessageReaders {
 
   /** That of the message for its entries, without the end. */
   private mapName(field: Field): string {
-    const entry = field.resolvedType !== null && !field.map ? field.resolvedType.name.replace(/Entry$/, '') : field.name
+    const entry =
+      field.resolvedType !== null && !field.map ? field.resolvedType.name.replace(/Entry\d*$/, '') : field.name
     const name = entry.replaceAll(/(?<=[a-z\d])[A-Z]/g, '_$&').toLowerCase()
     return this.rules.fullNames ? `${(field.parent as Type).fullName.slice(1)}.${name}` : name
   }
 }
 
-const AS_JSON = { longs: String, enums: String, bytes: String }
+/** With `json`, NaN and the infinities become strings instead of null. */
+const AS_JSON = { longs: String, enums: String, bytes: String, json: true }
 
 interface Part {
   readonly name: string
@@ -224,7 +226,9 @@ function entryOf(field: Field): Entry | null {
   const message = messageOf(field)
   if (!field.repeated || field.map || message === null) return null
   const { key, value } = message.fields
-  const isEntry = message.name.endsWith('Entry') && message.fieldsArray.length === 2
+  // The converter appends a number if another map in scope has the name.
+  const name = message.name.replace(/\d+$/, '')
+  const isEntry = name.endsWith('Entry') && message.lookup(name) !== null && message.fieldsArray.length === 2
   return isEntry && key?.id === 1 && value?.id === 2 ? { key, value } : null
 }
 

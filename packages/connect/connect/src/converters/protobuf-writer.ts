@@ -6,11 +6,16 @@ import { isWrapper, mapKeyText, messageOf } from './protobuf-names.ts'
 import { type Member, membersOf } from './protobuf-schema.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
+export interface WriteOptions extends NullRule {
+  /** A null in a list becomes the zero value of its type, instead of failing the record. */
+  readonly zeroForNullElements: boolean
+}
+
 /** Turns the value of a connector into what protobufjs encodes. */
 type Write = (value: unknown) => unknown
 
 /** Writes the structs of a schema as a message. One that was not made for the schema may lack fields, which then must be null. */
-export function messageWriter(schema: Schema, type: Type, rule: NullRule): (value: unknown) => object {
+export function messageWriter(schema: Schema, type: Type, rule: WriteOptions): (value: unknown) => object {
   const members = membersOf(schema).map((member) => ({ ...member, write: memberWriter(member, type, rule) }))
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
@@ -35,7 +40,7 @@ function partAt(struct: object, path: readonly string[]): unknown {
   return part
 }
 
-function memberWriter({ name, schema }: Member, type: Type, rule: NullRule): Write {
+function memberWriter({ name, schema }: Member, type: Type, rule: WriteOptions): Write {
   const field = type.fields[name]
   if (field !== undefined) return valueWriter(schema, field, rule)
   return () => {
@@ -43,12 +48,13 @@ function memberWriter({ name, schema }: Member, type: Type, rule: NullRule): Wri
   }
 }
 
-function valueWriter(schema: Schema, field: Field, rule: NullRule): Write {
+function valueWriter(schema: Schema, field: Field, rule: WriteOptions): Write {
   if (schema.type === 'map') return mapWriter(schema, field, rule)
   if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field, rule)
   if (!field.repeated) return refuse(schema, field)
   const write = elementWriter(schema.values as Schema, field, rule)
-  const ofNull = isDecimal(schema.values as Schema) ? () => write('0') : nullIn(field)
+  const zero = isDecimal(schema.values as Schema) ? () => write('0') : nullIn(field)
+  const ofNull = rule.zeroForNullElements ? zero : rejectNullElement
   return (value) => {
     if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
     return value.map((one: unknown) => (one === null || one === undefined ? ofNull() : write(one)))
@@ -60,13 +66,19 @@ function refuse(schema: Schema, field: Field): never {
   throw new DataError(`a value of the type ${schema.type} does not fit "${rule}${field.type} ${field.name}"`)
 }
 
-/** Lists of Protobuf have no nulls. As in Confluent's converter, they become the default of the type. */
+function rejectNullElement(): never {
+  throw new DataError(
+    'Protobuf has no null in a list. Use another converter, or set zero.for.null.elements=true on this one to write 0, false or an empty value.',
+  )
+}
+
+/** The zero value of the type of a field. */
 function nullIn(field: Field): () => unknown {
   const isMessage = messageOf(field) !== null
   return () => (isMessage ? {} : (field.typeDefault as unknown))
 }
 
-function mapWriter({ keys, values }: Schema, field: Field, rule: NullRule): Write {
+function mapWriter({ keys, values }: Schema, field: Field, rule: WriteOptions): Write {
   const entry = messageOf(field)
   if (!field.repeated || entry === null) return plainMapWriter(values as Schema, field, rule)
   const write = messageWriter(entrySchema(keys as Schema, values as Schema), entry, rule)
@@ -83,7 +95,7 @@ function entrySchema(keys: Schema, values: Schema): Schema {
 }
 
 /** A `map<…>` of a schema that was not made by a converter. */
-function plainMapWriter(values: Schema, field: Field, rule: NullRule): Write {
+function plainMapWriter(values: Schema, field: Field, rule: WriteOptions): Write {
   const { keyType } = field as Field & { readonly keyType?: string }
   if (!field.map || keyType === undefined) return refuse({ type: 'map' }, field)
   const write = elementWriter(values, field, rule)
@@ -103,7 +115,7 @@ function entriesOf(value: unknown): readonly (readonly [unknown, unknown])[] {
   throw new DataError(`${shownValue(value)} is not a map`)
 }
 
-function elementWriter(schema: Schema, field: Field, rule: NullRule): Write {
+function elementWriter(schema: Schema, field: Field, rule: WriteOptions): Write {
   const { resolvedType } = field
   if (resolvedType === null) return scalarWriter(field.type)
   if ('valuesById' in resolvedType) return enumWriter(resolvedType.values, resolvedType.name)

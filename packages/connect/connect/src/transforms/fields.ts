@@ -11,6 +11,7 @@ import {
   KAFKA,
   ofPart,
   type TransformClass,
+  uniqueFields,
   withFields,
 } from './transformation.ts'
 
@@ -106,7 +107,7 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
       const fields = fieldsOf(data, 'field replacement')
       if (schema === null) {
         const entries = Object.entries(fields).filter(([name]) => isKept(name))
-        return { schema, value: Object.fromEntries(entries.map(([name, one]) => [nameOf(name), one])) }
+        return { schema, value: uniqueFields(entries.map(([name, one]) => [nameOf(name), one])) }
       }
       const { kept, schema: after } = changed(schema)
       const valueOf = (field: Field): unknown =>
@@ -203,9 +204,9 @@ export const flatten: TransformClass<typeof FLATTEN> = {
     return ofPart(part, (data) => {
       if (isNull(data)) return data.schema === null ? data : { schema: flat(data.schema), value: null }
       const fields = fieldsOf(data, 'flattening')
-      const value: Record<string, unknown> = {}
-      flattenInto(value, fields, { schema: data.schema, prefix: '', delimiter })
-      return { schema: data.schema === null ? null : flat(data.schema), value }
+      const entries: [string, unknown][] = []
+      flattenInto(entries, fields, { schema: data.schema, prefix: '', delimiter })
+      return { schema: data.schema === null ? null : flat(data.schema), value: uniqueFields(entries) }
     })
   },
 }
@@ -231,7 +232,7 @@ function flatFields({ fields = [] }: Schema, place: Place & { readonly isOptiona
 }
 
 function flattenInto(
-  into: Record<string, unknown>,
+  into: [string, unknown][],
   fields: Fields | null,
   place: Place & { readonly schema: Schema | null },
 ): void {
@@ -247,7 +248,7 @@ function flattenInto(
         prefix: prefix + name + delimiter,
         delimiter,
       })
-    else into[prefix + name] = inner === null ? value : fieldValue(value, { schema: inner })
+    else into.push([prefix + name, inner === null ? value : fieldValue(value, { schema: inner })])
   }
 }
 

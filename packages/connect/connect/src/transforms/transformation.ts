@@ -66,13 +66,23 @@ export function fieldsOf({ schema, value }: Data, purpose: string): Fields {
 
 /** A copy of a struct's schema with other fields. Throws if two have the same name, because one value would replace the other. */
 export function withFields(schema: Schema, fields: readonly Field[]): Schema {
-  const names = new Set<string>()
-  for (const { name } of fields) {
-    if (names.has(name))
-      throw new DataError(`two fields would have the name "${name}". Rename one with ReplaceField first.`)
-    names.add(name)
-  }
+  checkUnique(fields.map(({ name }) => name))
   return Object.freeze({ ...schema, fields })
+}
+
+/** A value with these fields. Throws if two have the same name. */
+export function uniqueFields(entries: readonly (readonly [string, unknown])[]): Fields {
+  checkUnique(entries.map(([name]) => name))
+  return Object.fromEntries(entries)
+}
+
+function checkUnique(names: readonly string[]): void {
+  const seen = new Set<string>()
+  for (const name of names) {
+    if (seen.has(name))
+      throw new DataError(`two fields would have the name "${name}". Rename one with ReplaceField first.`)
+    seen.add(name)
+  }
 }
 
 /** The value of a field, with its default instead of null. */

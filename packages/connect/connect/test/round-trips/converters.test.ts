@@ -122,3 +122,24 @@ it('keeps structs of the same name apart', async () => {
   const value = { sku: { sku: 'pen' }, reason: { reason: 'broken' } }
   expect(await throughPairs([{ schema: { type: 'struct', fields }, value }])).toBe(16)
 })
+
+it('ProtobufConverter rejects a null in a list of any type', async () => {
+  const converter = createConverter('ProtobufConverter', registry.url)
+  for (const seed of seeds(10)) {
+    const values = { ...new RandomData(seed).primitive().schema, optional: true }
+    const schema: Schema = { type: 'struct', fields: [{ name: 'list', schema: { type: 'array', values } }] }
+    await expect(converter.encode(`nulls-${seed}`, { schema, value: { list: [null] } })).rejects.toThrow(
+      'field "list": Protobuf has no null in a list',
+    )
+  }
+})
+
+it('reads the Base64 defaults of earlier releases, and tells them from bytes that look like Base64', async () => {
+  const fields = [{ name: 'parts', type: { type: 'array', items: 'bytes' }, default: ['gP8='] }]
+  const foreign = { type: 'record', name: 'Row', fields }
+  const literal = schemaOfAvro(foreign)
+  expect(literal.fields?.[0]?.schema.default).toEqual([Buffer.from('gP8=')])
+  expect(schemaOfAvro({ ...foreign, 'connect.name': 'Row' }).fields?.[0]?.schema.default).toEqual([Buffer.of(128, 255)])
+  const [read] = await roundTrip('AvroConverter', [{ schema: literal, value: { parts: [] } }], registry.url)
+  expect(defaults(read?.schema as Schema)).toEqual(defaults(literal))
+})

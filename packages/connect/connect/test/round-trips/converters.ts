@@ -9,22 +9,29 @@ import { comparable, NOT_NULL } from './random-data.ts'
 export const CONVERTERS = ['JsonConverter', 'AvroConverter', 'ProtobufConverter', 'JsonSchemaConverter']
 
 /** With the settings that preserve nulls. */
-export function createConverter(name: string, registryUrl: string): Converter {
+export function createConverter(
+  name: string,
+  registryUrl: string,
+  more: Readonly<Record<string, string>> = {},
+): Converter {
   const settings = {
     'value.converter': name,
     'value.converter.schema.registry.url': registryUrl,
     'value.converter.replace.null.with.default': 'false',
     'value.converter.ignore.default.for.nullables': 'true',
     'value.converter.optional.for.nullables': 'true',
+    ...more,
   }
   return converterOf('value', settings, {}).converter as Converter
 }
+
+export const ZERO_FOR_NULL = { 'value.converter.zero.for.null.elements': 'true' }
 
 let topics = 0
 
 /** Writes values of one schema, reads them with another instance, and checks them. Returns what was read: nothing after a documented rejection. */
 export async function roundTrip(name: string, values: readonly Data[], registryUrl: string): Promise<readonly Data[]> {
-  const [writer, reader] = [createConverter(name, registryUrl), createConverter(name, registryUrl)]
+  const [writer, reader] = [createConverter(name, registryUrl, ZERO_FOR_NULL), createConverter(name, registryUrl)]
   const topic = `topic-${topics++}`
   const isProtobuf = name === 'ProtobufConverter'
   const all: Data[] = []

@@ -147,3 +147,11 @@ it.each([
   const value = struct('Row', { a: struct('A', { b: text('1') }), 'a.b': text('2') })
   expect(() => apply(type, settings, { ...randomRecord(1), value })).toThrow('two fields would have the name')
 })
+
+it.each([
+  ['Flatten$Value', {}],
+  ['ReplaceField$Value', { renames: 'a.b:a' }],
+])('%s rejects colliding names without a schema, too', (type, settings) => {
+  const value = { schema: null, value: { a: { b: '1' }, 'a.b': '2' } }
+  expect(() => apply(type, settings, { ...randomRecord(1), value })).toThrow('two fields would have the name')
+})
