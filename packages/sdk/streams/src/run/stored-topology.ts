@@ -1,4 +1,4 @@
-import { type Logger, MillraceError } from '@millrace/base'
+import { type Logger, MillraceError, restoreCount } from '@millrace/base'
 import { AuthorizationError, type Client } from '@millrace/client'
 import { describe, type Description } from '../graph/describe.ts'
 import { compareTopologies, differenceAsText } from '../graph/difference.ts'
@@ -78,10 +78,22 @@ export async function checkTopology(client: Client, given: Topology, options: St
   return { topology, version: versionOf(next), history: next.history }
 }
 
-/** Stores a running version again, if the cluster was restored to a point before its first start. */
+/** Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore has lost its state. */
 export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
   const { stored, description } = await compareWithStored(client, topology)
+  const refusals = stored === null ? await lostInRestore(client, description) : []
+  if (refusals.length > 0) throw refused(`${topology.name} cannot continue`, refusals)
   if (stored === null || versionOf(stored) < version) await store(client, { description, history })
+}
+
+/** For an application without a stored version. Topics that a backup does not cover come back empty with their IDs, so a task would not miss its state. */
+async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Refusal[]> {
+  const [topic] = await findTopics(client, [`${application}${SUFFIX}`])
+  if (topic === undefined || restoreCount(topic) === 0 || internalTopics.length === 0) return []
+  if ((await client.admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return []
+  const why = `the cluster was restored without the records of its internal topics, but the group ${application} still has offsets`
+  const fix = `To start over, delete the group and all internal topics. To continue without the lost state, delete only the topic ${topic.name}.`
+  return [{ step: null, why, fix }]
 }
 
 /** The number of a version that does not replace the stored one. An earlier version replaces it if no worker runs, or if it drops the state of a newer step. */
@@ -135,7 +147,7 @@ export async function refusalsAtStart(
   { stored, description }: Comparison,
   dropState: readonly string[],
 ): Promise<Refusal[]> {
-  if (stored === null) return []
+  if (stored === null) return lostInRestore(client, description)
   const { application } = description
   const offsets = await client.admin.groups.offsets(application)
   const next = nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))

@@ -247,22 +247,24 @@ export class Worker implements AsyncDisposable {
   /** Partitions were added to an input, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
     const { client, topology, counts, settings } = this.parts
+    const failed = (error: Error): never => {
+      if (!isRetriable(error) && this.closing === null) this.fail(error)
+      throw error
+    }
     this.globals?.restart()
     if (change === 'restored') {
       settings.log.warn({}, 'the cluster was restored from a backup, so all tasks resume from the restore point')
       void this.restartTasks({ commit: false })
       this.standbys.place(new Set())
-      await storeAgain(client, this.parts)
+      await storeAgain(client, this.parts).catch(failed)
     }
-    const next = await prepareTopics(client, topology, settings).catch((error: Error) => {
-      if (!isRetriable(error) && this.closing === null) this.fail(error)
-      throw error
-    })
+    const next = await prepareTopics(client, topology, settings).catch(failed)
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
     // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.
     void this.restartTasks()
-    this.group.share(this.works)
+    // The worker joins its group only when the global tables are loaded.
+    if (this.globals !== null) this.group.share(this.works)
   }
 
   private start(task: WorkPart): void {

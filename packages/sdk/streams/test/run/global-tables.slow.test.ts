@@ -1,5 +1,5 @@
 import { type Format, text } from '@millrace/client'
-import { streams } from '@millrace/streams'
+import { streams, Worker } from '@millrace/streams'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
@@ -59,4 +59,20 @@ it('a global table that was quiet for days is not read again when an input grows
   await cluster.client.producer().send({ topic: 'orders', partition: 1, value: 'tea', timestamp: now() })
   expect(await cluster.records('invoices', { count: 1 })).toMatchObject([{ value: '4' }])
   expect(prepareDecode).toHaveBeenCalledOnce()
+})
+
+it('a worker whose input grows while it loads a global table joins its group only afterwards', async () => {
+  const prices = { records: [{ key: 'tea', value: '4' }] }
+  await using cluster = await startCluster({ topics: { orders: {}, prices }, timeoutMs: 60_000 })
+  using join = vi.spyOn(Worker.prototype, 'join')
+  let hasJoined: boolean | undefined
+  const prepareDecode = async (): Promise<void> => {
+    const loading = join.mock.contexts[0] as Worker
+    await cluster.client.admin.createPartitions('orders', 2)
+    await loading['watch'].look()
+    hasJoined = loading['group']['isJoined']
+  }
+  await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
+  expect(hasJoined).toBe(false)
+  await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }, { state: 'running' }])
 })

@@ -30,9 +30,9 @@ function shop(): App {
   return app
 }
 
-async function startShop(): Promise<{ cluster: TestCluster; url: string }> {
+async function startShop(settings = {}): Promise<{ cluster: TestCluster; url: string }> {
   const url = pathToFileURL(await stateFolder()).href
-  const properties = { 'remote.log.storage.url': url, 'remote.log.owner.lease.ms': '600' }
+  const properties = { 'remote.log.storage.url': url, 'remote.log.owner.lease.ms': '600', ...settings }
   const topics = { orders: {}, prices: { records: [{ key: 'tea', value: '1' }] } }
   return { url, cluster: await startCluster({ properties, topics, secured: false, timeoutMs: PATIENT.timeout }) }
 }
@@ -124,4 +124,23 @@ it('a running worker starts over if the restore point is older than the applicat
   await cluster.client.admin.restoreCluster(started.url, { at })
   expect(await order(cluster, 1)).toBe(1)
   expect(await cluster.records('shop-topology')).toHaveLength(1)
+})
+
+it('refuses to continue with empty state if the backup lacks the internal topics', async () => {
+  const started = await startShop({ 'log.backup.enable': 'false' })
+  await using cluster = started.cluster
+  const { admin } = cluster.client
+  for (const topic of ['orders', 'prices']) await admin.alterTopicConfigs(topic, { 'backup.enable': 'true' })
+  const options = { stateDir: await stateFolder(), log: LOG }
+  await using running = await startWorker(cluster, shop(), options)
+  const stopped = running.finished.catch((error: Error) => error.message)
+  const at = await passRestorePoint(cluster, [running])
+  await loseCluster(cluster)
+  await admin.restoreCluster(started.url, { at })
+  await expect(startWorker(cluster, shop(), options)).rejects.toThrow('restored without')
+  await running['watch'].look()
+  expect(await stopped).toContain('restored without')
+  await admin.deleteTopic('shop-topology')
+  await using _ = await startWorker(cluster, shop(), options)
+  expect(await order(cluster, 1)).toBe(1)
 })
