@@ -4,14 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, isRetriable } from '@millrace/base'
 import { type Assignment, type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../task/source.ts'
-import type { StepError } from '../task/step-error.ts'
 import type { Store } from '../task/store.ts'
 import { Task } from '../task/task.ts'
-import { leaderEpochs, predatesRestore } from './epochs.ts'
+import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { isOld } from './restore.ts'
 import { BESIDE, State } from './state.ts'
 import type { TaskSurroundings } from './task-loop.ts'
 import { pauseAfter } from './task-runner.ts'
+import { stateDirOf } from './task-state.ts'
 
 const CACHED_ENTRIES = 10_000
 
@@ -55,7 +55,7 @@ export class GlobalTables {
         send: ({ topic }) => {
           throw new Error(`a global table writes to ${topic}`)
         },
-        failed: (error: StepError) => {
+        failed: (error) => {
           if (settings.onError === 'fail') throw error
           settings.log.warn({ error }, 'record skipped')
         },
@@ -65,7 +65,7 @@ export class GlobalTables {
 
   /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
   static async open(parts: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
-    const tables = new GlobalTables(parts, await openFree(join(parts.settings.stateDir, parts.topology.name)))
+    const tables = new GlobalTables(parts, await openFree(stateDirOf(parts.settings, parts.topology.name)))
     const { sources } = parts.topology.globals
     if (sources.length === 0) return tables
     tables.isLoaded = false
@@ -145,7 +145,7 @@ export class GlobalTables {
     const found: Assignment[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
-      const epochs = leaderEpochs([described])
+      const restores = restoreCounts([described])
       const places = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(places, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(places, 'last-stable', { signal })
@@ -156,7 +156,7 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isOld(completeAt, now))
       })
-      const isSame = topicIds[topic] === topicId && !predatesRestore(state.position, epochs)
+      const isSame = topicIds[topic] === topicId && !predatesRestore(state.position, restores)
       if (!isUsable || !isSame || changelogs[topic] === undefined) {
         this.isLoaded = false
         await this.parts.pauseTasks()
@@ -167,7 +167,7 @@ export class GlobalTables {
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
       // It has no changelog, so a changelog position marks that the table was cleared completely.
-      await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, epochs })
+      await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, restores })
       for (const [at, place] of places.entries())
         found.push({ ...place, from: { offset: state.position.offsets[nameOf(place)] ?? earliest[at] ?? 0 } })
     }

@@ -1,6 +1,6 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type Epochs, leaderEpochs, predatesRestore } from './epochs.ts'
+import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
 import { findTopics, type PartitionCounts } from './topics.ts'
 
 const LOOK_MS = 10_000
@@ -24,7 +24,7 @@ export class InputWatch {
   private readonly closing = new AbortController()
   private looking: Promise<void> | null = null
   private lookedAt = -Infinity
-  private epochs: Epochs = {}
+  private restores: RestoreCounts = {}
 
   constructor(deps: InputWatchDeps) {
     this.deps = deps
@@ -58,12 +58,12 @@ export class InputWatch {
   private async compare(): Promise<void> {
     const { client, topics, counts, changed } = this.deps
     const present = await findTopics(client, topics, { signal: this.closing.signal })
-    const epochs = leaderEpochs(present)
+    const restores = restoreCounts(present)
     const hasGrown = present.some(({ name, partitions }) => partitions.length > (counts.get(name) ?? Infinity))
-    if (predatesRestore({ epochs: this.epochs }, epochs)) await changed('restored')
+    if (predatesRestore({ restores: this.restores }, restores)) await changed('restored')
     else if (hasGrown) await changed('grown')
     this.isClusterEmpty = present.length === 0
-    this.epochs = { ...this.epochs, ...epochs }
+    this.restores = { ...this.restores, ...restores }
     this.lookedAt = performance.now()
   }
 }

@@ -38,10 +38,8 @@ export async function uncheckedTopics(parts: Omit<LostDeletionsParts, 'partition
 export async function* lostDeletions(parts: LostDeletionsParts): AsyncGenerator<ConsumedRecord> {
   const { part, progress } = parts
   for (const store of part.stores) {
-    const { topic } = store
-    const place = progress.offsets.find((one) => one.topic === topic)
-    if (topic === undefined || place === undefined || !progress.unchecked.includes(topic)) continue
-    yield* deletionsOf(parts, store, { topic, offset: place.offset })
+    const start = progress.offsets.find(({ topic }) => topic === store.topic)
+    if (start !== undefined && progress.unchecked.includes(start.topic)) yield* deletionsOf(parts, store, start)
   }
 }
 

@@ -111,15 +111,16 @@ export class Members {
   private decode(data: string): MemberData {
     let found = this.decoded.get(data)
     // Workers of the first release send no data.
-    if (found === undefined)
-      this.decoded.set(
-        data,
-        (found = { address: '', version: 0, folder: data, copies: {}, ...(data === '' ? {} : parse(data)) }),
-      )
+    if (found === undefined) {
+      found = {
+        address: '',
+        version: 0,
+        folder: data,
+        copies: {},
+        ...(JSON.parse(data || '{}') as Partial<MemberData>),
+      }
+      this.decoded.set(data, found)
+    }
     return found
   }
-}
-
-function parse(data: string): Partial<MemberData> {
-  return JSON.parse(data) as Partial<MemberData>
 }

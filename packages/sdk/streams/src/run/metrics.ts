@@ -94,47 +94,28 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
       help,
       samples.map(([labels, value]) => [{ application, ...labels }, value]),
     )
-  const each = (value: (task: TaskMetrics) => number): readonly MetricSample[] =>
-    tasks.map((task) => [{ task: task.id }, value(task)])
-  const inputs = (value: (input: InputMetrics) => number | null): readonly MetricSample[] =>
-    tasks.flatMap(({ id, inputs: all }) =>
-      all.map((input): MetricSample => [{ task: id, topic: input.topic, partition: input.partition }, value(input)]),
+  const perTask = (name: string, help: string, value: (task: TaskMetrics) => number): void =>
+    add(
+      name,
+      help,
+      tasks.map((task) => [{ task: task.id }, value(task)]),
+    )
+  const inputs = tasks.flatMap(({ id, inputs: all }) => all.map((input) => ({ ...input, task: id })))
+  const perInput = (name: string, help: string, value: (input: InputMetrics) => number | null): void =>
+    add(
+      name,
+      help,
+      inputs.map((input) => [{ task: input.task, topic: input.topic, partition: input.partition }, value(input)]),
     )
   add('tasks', 'Tasks assigned to this worker.', [[{}, tasks.length]])
-  add(
-    'task_running',
-    'Whether the task is running.',
-    each(({ state }) => (state === 'running' ? 1 : 0)),
-  )
-  add(
-    'task_records_total',
-    'Records that the task has processed.',
-    each(({ records }) => records),
-  )
-  add(
-    'task_commits_total',
-    'Commits of the task.',
-    each(({ commits }) => commits),
-  )
-  add(
-    'task_failed_records_total',
-    'Records that could not be processed.',
-    each(({ failedRecords }) => failedRecords),
-  )
-  add(
-    'task_restore_records',
-    'Changelog records to restore before the task runs.',
-    each((task) => task.recordsToRestore),
-  )
-  add(
-    'input_lag_records',
-    'Consumer lag of the input, in records.',
-    inputs(({ lag }) => lag),
-  )
-  add(
-    'input_event_time_seconds',
-    'Watermark of the input.',
-    inputs(({ eventTime }) => (eventTime === null ? null : eventTime / 1000)),
+  perTask('task_running', 'Whether the task is running.', ({ state }) => (state === 'running' ? 1 : 0))
+  perTask('task_records_total', 'Records that the task has processed.', ({ records }) => records)
+  perTask('task_commits_total', 'Commits of the task.', ({ commits }) => commits)
+  perTask('task_failed_records_total', 'Records that could not be processed.', ({ failedRecords }) => failedRecords)
+  perTask('task_restore_records', 'Changelog records to restore before the task runs.', (task) => task.recordsToRestore)
+  perInput('input_lag_records', 'Consumer lag of the input, in records.', ({ lag }) => lag)
+  perInput('input_event_time_seconds', 'Watermark of the input.', ({ eventTime }) =>
+    eventTime === null ? null : eventTime / 1000,
   )
   add(
     'step_dropped_records_total',

@@ -44,7 +44,7 @@ export function metadataOf(own: SourceTimes, about: About): string {
   ]
   let metadata = ''
   for (const form of forms) {
-    metadata = encodeMetadata([...form(), [ABOUT, about]])
+    metadata = deflateRawSync(JSON.stringify([...form(), [ABOUT, about]])).toString('base64')
     if (metadata.length <= MAX_METADATA) break
   }
   return metadata
@@ -69,10 +69,6 @@ export function lastVersionAtWork(all: readonly NewOffset[], topics: readonly st
   const committed = all.filter(({ topic }) => topics.includes(topic))
   if (committed.length === 0 || committed.some(wasSet)) return Infinity
   return committed.reduce((last, one) => Math.max(last, aboutIn(one).version ?? 0), 0)
-}
-
-function encodeMetadata(entries: readonly unknown[]): string {
-  return deflateRawSync(JSON.stringify(entries)).toString('base64')
 }
 
 /** Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start of each channel. */

@@ -60,18 +60,9 @@ export interface RunOptions extends StreamsConnection {
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
 export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState'>
 
-export interface RunSettings extends Required<
-  Omit<
-    RunOptions,
-    | keyof StreamsConnection
-    | 'commitInterval'
-    | 'sessionTimeout'
-    | 'closeTimeout'
-    | 'queryTimeout'
-    | 'snapshots'
-    | 'clock'
-  >
-> {
+type Defaulted = 'stateDir' | 'guarantee' | 'onError' | 'onOutOfRange' | 'dropState' | 'standbys' | 'address' | 'log'
+
+export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly connection: Connection
   readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null

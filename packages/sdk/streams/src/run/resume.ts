@@ -5,7 +5,7 @@
 // 3. The processed offsets, a copy of each commit in a compacted topic, are the lower bound: before them a step would count records twice. They cannot
 //    decide, because workers of earlier releases commit without them.
 //
-// A record counts only for the topic IDs that it names. Local state from before a restore of the cluster is deleted before it gets here (`epochs.ts`).
+// A record counts only for the topic IDs that it names. Local state from before a restore of the cluster is deleted before it gets here (`restore-counts.ts`).
 import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import type { NewOffset, TopicOrigin } from '@millrace/client'

@@ -10,7 +10,7 @@ const AT_ONCE = 5_000
 export interface Seeding extends TaskScope {
   readonly logs: Logs
   readonly state: State
-  readonly outputs: Outputs
+  readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
   readonly begins: Begins
   readonly signal: AbortSignal

@@ -19,7 +19,6 @@ const RETRY_MS = 1_000
 export class Standby {
   /** How many changelog records the standby lags behind. */
   recordsToRestore = 0
-  state: State | null = null
   /** How many changes the standby has applied. */
   changes = 0
   readonly id: string
@@ -54,15 +53,10 @@ export class Standby {
   private async follow(): Promise<void> {
     const { signal } = this.ending
     await using opened = await openTaskState({ ...this.parts, signal })
-    this.state = opened.state
-    try {
-      for (let isFirst = true; !signal.aborted; isFirst = false) {
-        await this.catchUp(opened.state)
-        if (isFirst) this.parts.completed()
-        await this.pause(INTERVAL_MS)
-      }
-    } finally {
-      this.state = null
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      await this.catchUp(opened.state)
+      if (isFirst) this.parts.completed()
+      await this.pause(INTERVAL_MS)
     }
   }
 

@@ -6,7 +6,7 @@ import { MillraceError } from '@millrace/base'
 import { ClassicLevel } from 'classic-level'
 import type { StoreChange, StoredValue } from '../task/store.ts'
 import { copyClosed } from './checkpoint.ts'
-import type { Epochs } from './epochs.ts'
+import type { RestoreCounts } from './restore-counts.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
@@ -18,8 +18,8 @@ export interface StatePosition {
   readonly topicIds: Readonly<Record<string, string>>
   /** By store: where its changes begin in the changelog. Missing where that is the beginning, and in states of earlier versions. */
   readonly begins?: Readonly<Record<string, number>>
-  /** The leader epochs when the state was last opened. Missing in states of earlier versions. */
-  readonly epochs?: Epochs
+  /** The restore counts when the state was last opened. Missing in states of earlier versions. */
+  readonly restores?: RestoreCounts
   /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
 }
@@ -171,7 +171,7 @@ export class State implements AsyncDisposable {
       changelogs: { ...changelogs, ...position.changelogs },
       topicIds: { ...topicIds, ...position.topicIds },
       begins: { ...begins, ...position.begins },
-      epochs: { ...this.position.epochs, ...position.epochs },
+      restores: { ...this.position.restores, ...position.restores },
       completeAt: position.completeAt ?? this.position.completeAt,
     }
     const batch = changes.map(({ store, key, value, timestamp }) =>

@@ -13,6 +13,7 @@ import {
   withLates,
   withNames,
 } from '../graph/history.ts'
+import { topicsIn } from '../graph/lineage.ts'
 import { abandonedTopics, type Refusal, refusalsOf, refused } from '../graph/refusals.ts'
 import type { Topology } from '../graph/topology.ts'
 import { readMarker } from '../task/event-time.ts'
@@ -128,11 +129,8 @@ export async function compareWithStored(client: Client, given: Topology): Promis
  */
 async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
   if (internalTopics.length === 0) return
-  const sources = parts.flatMap(({ nodes }) => nodes.filter(({ type }) => type === 'read'))
-  await findTopics(
-    client,
-    sources.flatMap(({ topic }) => topic ?? []),
-  )
+  const topics = parts.flatMap(({ nodes }) => topicsIn(nodes))
+  await findTopics(client, topics)
 }
 
 /** What is stored if the version starts. */
@@ -164,12 +162,9 @@ export async function refusalsAtStart(
 export async function lostOnTheWay(
   client: Client,
   application: string,
-  {
-    topics,
-    dropState,
-    mayGetMore,
-  }: { readonly topics: readonly string[]; readonly dropState: readonly string[]; readonly mayGetMore: boolean },
+  options: { readonly topics: readonly string[]; readonly dropState: readonly string[]; readonly mayGetMore: boolean },
 ): Promise<Refusal[]> {
+  const { topics, dropState, mayGetMore } = options
   const refusals: Refusal[] = []
   for (const topic of topics) {
     const step = topic.slice(`${application}-`.length, -'-repartition'.length)
@@ -265,7 +260,7 @@ async function checkHiddenOwner(client: Client, topology: Topology, log: Logger)
 
 /** The internal topics, and the prefixes of the tasks' transactional IDs. */
 function namesOf({ application, parts, internalTopics }: Description, hasIds: boolean): string[] {
-  const ids = parts.map(({ name, nodes }) => name ?? nodes.find(({ type }) => type === 'read')?.topic)
+  const ids = parts.map(({ name, nodes }) => name ?? topicsIn(nodes)[0])
   return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]
 }
 

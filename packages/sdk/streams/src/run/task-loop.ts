@@ -17,7 +17,6 @@ import type { CommitRecord, Outputs } from './outputs.ts'
 import { committable, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { type PartitionCounts, tasksOf } from './topics.ts'
-import { processTraced } from './tracing.ts'
 import { WrittenTopics } from './written-topics.ts'
 
 /** What the tasks of a worker share. */
@@ -35,7 +34,7 @@ export interface LoopParts extends TaskSurroundings {
   readonly part: Part
   readonly partition: number
   readonly state: State
-  readonly outputs: Outputs
+  readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
   readonly lates: Lates
   /** Default: the topics accept everything. */
@@ -218,6 +217,7 @@ export class TaskLoop implements Disposable {
 
   /** Returns whether there may be more records at once. */
   private async process(): Promise<boolean> {
+    const { client, topology } = this.parts
     // Timers that have used up the turn must not starve the records.
     this.turnEndsAt = performance.now() + TURN_MS
     for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
@@ -227,7 +227,9 @@ export class TaskLoop implements Disposable {
       const record = this.task.first(heads)
       if (record === undefined) return this.task.hasDue
       this.inputs.pass(record)
-      processTraced(this.task, record, this.parts)
+      if (!client.isTracing) this.task.process(record)
+      else
+        client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
       this.counts.records++
       this.hasProcessed = true
     }

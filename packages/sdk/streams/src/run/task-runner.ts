@@ -5,6 +5,7 @@ import { nameOfPart, type Part } from '../graph/topology.ts'
 import type { InputWatch } from './input-watch.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
 import { livesOf } from './lives.ts'
+import type { TaskScope } from './logs.ts'
 import { lostDeletions, uncheckedTopics } from './lost-deletions.ts'
 import { processedRecord } from './processed-offsets.ts'
 import { committable } from './progress.ts'
@@ -31,9 +32,7 @@ export interface TaskStatus {
   readonly error: Error | null
 }
 
-export interface RunnerParts extends TaskSurroundings, Versions {
-  readonly part: Part
-  readonly partition: number
+export interface RunnerParts extends TaskSurroundings, Versions, TaskScope {
   readonly group: WorkGroup
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
@@ -57,7 +56,6 @@ export function pauseAfter(failures: number): number {
 export class TaskRunner {
   status: TaskStatus
   readonly part: Part
-  readonly partition: number
   /** While the task runs. */
   running: { readonly state: State; readonly loop: TaskLoop } | null = null
   /** How many changes the state has applied. */
@@ -74,7 +72,6 @@ export class TaskRunner {
   constructor(parts: RunnerParts) {
     this.parts = parts
     this.part = parts.part
-    this.partition = parts.partition
     this.written = new WrittenTopics(
       parts.client,
       writtenBy(parts.part, parts.topology.name, parts.settings),
@@ -173,7 +170,7 @@ export class TaskRunner {
   }
 
   /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
-  private committing(outputs: Outputs, { states }: Resumption): Outputs {
+  private committing(outputs: Outputs, { states }: Resumption): Pick<Outputs, 'commit'> {
     const { topology, watch } = this.parts
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
@@ -182,18 +179,14 @@ export class TaskRunner {
       const last = copies.map((copy) => processedRecord(topology.name, copy))
       return outputs.commit({ records, changes: [...changes, last], offsets })
     }
-    return { begin: () => outputs.begin(), close: () => outputs.close(), commit }
+    return { commit }
   }
 
   private async fence(task: string): Promise<void> {
     const { client, topology, settings } = this.parts
     if (settings.guarantee !== 'exactlyOnce') return
     const outputs = new ExactlyOnce(client, topology.name, task)
-    try {
-      await outputs.begin()
-    } finally {
-      await outputs.close()
-    }
+    await outputs.begin().finally(() => outputs.close())
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Client } from '@millrace/client'
-import { leaderEpochs, predatesRestore } from './epochs.ts'
+import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { describeLogs, inputTopics, type TaskScope } from './logs.ts'
 import type { RunSettings } from './options.ts'
 import { isOld } from './restore.ts'
@@ -35,23 +35,23 @@ export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
     ? new Snapshots({ ...settings.snapshots, folder: `${topology.name}/${id}`, log, signal })
     : null
   const topics = await describeLogs(parts.client, parts)
-  const epochs = leaderEpochs(topics)
+  const restores = restoreCounts(topics)
   const changelogs = topics.filter(({ name }) => !inputTopics(part).includes(name))
   // The changelogs must still have all changes that came after a snapshot.
   const isUsable = (position: StatePosition): boolean =>
     changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
     !isOld(position.completeAt, Date.now()) &&
-    !predatesRestore(position, epochs)
+    !predatesRestore(position, restores)
   const open = (): Promise<State> =>
     State.open(join(stateDirOf(settings, topology.name), id), async (path) => snapshots?.restore(path, isUsable))
   let state = await open()
-  if (predatesRestore(state.position, epochs)) {
+  if (predatesRestore(state.position, restores)) {
     log.warn({ task: id }, 'the cluster was restored from a backup, so the local state is rebuilt')
     await state.discard()
     state = await open()
   }
   // They reach the disk with the first change.
-  state.position = { ...state.position, epochs }
+  state.position = { ...state.position, restores }
   return {
     state,
     snapshots,

@@ -4,15 +4,14 @@ import { describe, type Description } from '../graph/describe.ts'
 import { readersOf, type StoredVersion, versionOf, withLates } from '../graph/history.ts'
 import { Lineage, topicsIn } from '../graph/lineage.ts'
 import { abandonedTopics, type Refusal, refusalsOf, refused } from '../graph/refusals.ts'
-import { nameOfPart, type Part } from '../graph/topology.ts'
+import { nameOfPart } from '../graph/topology.ts'
 import type { Lates } from '../task/task-options.ts'
+import type { TaskScope } from './logs.ts'
 import { aboutIn } from './offset-metadata.ts'
 import { lostOnTheWay, storedVersion, type Versions } from './stored-topology.ts'
 
-export interface TaskVersionParts extends Versions {
+export interface TaskVersionParts extends Versions, TaskScope {
   readonly client: Client
-  readonly part: Part
-  readonly partition: number
   readonly dropState: readonly string[]
   /** Aborts the transaction that the worker of another task has left open. */
   readonly fence: (task: string) => Promise<void>

@@ -184,7 +184,7 @@ function checkState({ name }: Topology, part: Part, { existing, counts }: TopicC
   for (const store of part.stores) {
     const topic = changelogOf(name, store)
     const before = existing.get(topic) ?? tasks
-    if (store.source !== undefined || before >= tasks) continue
+    if (before >= tasks) continue
     const grown = part.sources.filter((source) => counts.get(source.topic) === tasks).map((source) => source.topic)
     throw new MillraceError(
       'CONFIG_INVALID',

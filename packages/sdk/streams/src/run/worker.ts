@@ -81,7 +81,7 @@ export class Worker implements AsyncDisposable {
       ...parts,
       log: settings.log,
       hasTasks: () => this.group.parts.length > 0,
-      share: () => this.group.share(this.works),
+      share: () => this.group.share(this.rollout.works),
       pause: () => void this.restartTasks(),
     })
     this.members = new Members({
@@ -148,7 +148,7 @@ export class Worker implements AsyncDisposable {
     await this.watch.look()
     const pauseTasks = (): Promise<unknown> => this.restartTasks()
     this.globals = await GlobalTables.open({ ...this.parts, pauseTasks }, (error) => this.fail(error))
-    this.group.share(this.works)
+    this.group.share(this.rollout.works)
     await Promise.race([this.assigned.promise, this.end.promise])
     // From here on an error must not be lost, so this is a promise that nobody has handled yet.
     this.ended = this.end.promise.then(() => undefined)
@@ -200,10 +200,6 @@ export class Worker implements AsyncDisposable {
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
-  }
-
-  private get works(): string[] {
-    return this.rollout.works
   }
 
   /** The stateful tasks, by name. */
@@ -264,7 +260,7 @@ export class Worker implements AsyncDisposable {
     // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.
     void this.restartTasks()
     // The worker joins its group only when the global tables are loaded.
-    if (this.globals !== null) this.group.share(this.works)
+    if (this.globals !== null) this.group.share(this.rollout.works)
   }
 
   private start(task: WorkPart): void {
@@ -311,7 +307,7 @@ export class Worker implements AsyncDisposable {
       ...found,
       id: task,
       completed: () => {
-        if (this.closing === null && this.members.hasTooMany(task)) this.group.share(this.works)
+        if (this.closing === null && this.members.hasTooMany(task)) this.group.share(this.rollout.works)
       },
     })
   }

@@ -45,8 +45,6 @@ it('deletes records between two parts only as far as the group has passed them',
       unchecked: [],
     },
     outputs: {
-      begin: async () => undefined,
-      close: async () => undefined,
       /** While the cluster takes a commit, the task finds out that nothing comes after the record. */
       commit: async ({ offsets }) => {
         commits.push(offsets)
