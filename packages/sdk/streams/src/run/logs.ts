@@ -5,6 +5,8 @@ import { changelogOf, type Part, type Topology } from '../graph/topology.ts'
 /** A partition that a task reads or restores from, as it is now. */
 export interface Log {
   readonly topicId: string
+  /** Of the whole topic. */
+  readonly partitionCount: number
   readonly earliest: number
   /** The last stable offset. */
   readonly stable: number
@@ -34,11 +36,11 @@ export function describeLogs({ admin }: Client, { topology, part }: TaskScope): 
 export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
   const { partition } = task
   const topics = (await describeLogs(client, task)).filter(({ partitions }) => partition < partitions.length)
-  const read = async ({ name: topic, topicId }: TopicMetadata): Promise<[string, Log]> => {
+  const read = async ({ name: topic, topicId, partitions }: TopicMetadata): Promise<[string, Log]> => {
     const range = await client.admin.offsets(topic, partition)
     const [stable] = await client.admin.partitionOffsets([{ topic, partition }], 'last-stable')
     if (typeof stable !== 'number') throw leaderless(topic, partition)
-    return [topic, { topicId, stable, ...range }]
+    return [topic, { topicId, partitionCount: partitions.length, stable, ...range }]
   }
   return new Map(await Promise.all(topics.map(read)))
 }

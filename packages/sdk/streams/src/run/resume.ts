@@ -68,6 +68,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   for (const input of migrated) checkMigration(facts, input)
   const local = localOffsets(facts, inputs)
   const starts = inputs.map((input) => ({ ...input, ...findStart(facts, input, local) }))
+  for (const { topic, isUnchecked } of starts) if (isUnchecked) checkPartitionCount(facts, topic, inputs)
   const recalled = starts.flatMap((start) => (start.isLost ? (recallCommit(facts, start) ?? []) : []))
   const kept = committed.filter((one) => one.partition !== partition || !recalled.some((to) => to.topic === one.topic))
   const found = {
@@ -210,6 +211,19 @@ function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly 
       `A changelog of ${steps.map(({ name }) => name).join(' or ')} was deleted, but the group still has offsets of topic ${commit.topic}. The state would lack the records before them.`,
       `To continue without that state, rename the step and add the old name to dropState. Or delete ${START_OVER}`,
     )
+}
+
+/** Throws if a recreated input has fewer partitions than the state. `checkTopics` rejects more of them. */
+function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
+  const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
+  for (const step of facts.lineage.countingFrom(topic)) {
+    const before = facts.logs.get(firstChangelog(facts, step))?.partitionCount ?? tasks
+    if (before > tasks)
+      refuse(
+        `The topic ${topic} was recreated with fewer partitions, so keys are no longer in the partition that has their state in ${step.name}.`,
+        `Create it with ${before} partitions, or rename the step and add the old name to dropState.`,
+      )
+  }
 }
 
 function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {

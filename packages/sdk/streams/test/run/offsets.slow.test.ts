@@ -177,3 +177,18 @@ it.each(['the disk', 'a start without records'])(
     expect(await outcomeOf(cluster, disk, 2)).toContain('contains the records before offset 2')
   },
 )
+
+it('refuses an input that was recreated with fewer partitions than the state has', async () => {
+  await using cluster = await startCluster({ topics: { orders: { partitions: 2 } } })
+  const app = streams('shop')
+  app.stream('orders').aggregate('totals', { n: count() }).to('out')
+  const options = { stateDir: await stateFolder(), onOutOfRange: 'earliest' } as const
+  await using first = await startWorker(cluster, app, options)
+  await cluster.send('orders', [{ key: 'a', value: 'tea', partition: 0 }])
+  await cluster.records('out', { count: 1 })
+  await first.close()
+  await cluster.client.admin.deleteTopic('orders')
+  await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })
+  await using second = await startWorker(cluster, app, options)
+  await expect(second.finished).rejects.toThrow('recreated with fewer partitions')
+})
