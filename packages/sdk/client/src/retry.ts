@@ -71,7 +71,7 @@ export async function before<T>(promise: Promise<T>, { world, deadline, signal, 
 }
 
 /** Awaits the promise, but rejects immediately when the signal is aborted. */
-function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+export function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const aborted = (): void => reject(new ClosedError('the client was closed'))
     if (signal.aborted) aborted()

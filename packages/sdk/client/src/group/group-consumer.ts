@@ -258,9 +258,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.reading.changed()
   }
 
-  /** Like `pause`, it does nothing once the consumer is closed, because it is often called from a timer. */
+  /** Does nothing if this member no longer owns the partition, because it is often called from a timer. */
   resume(place: TopicPartition): void {
-    if (!this.reading.isClosed) this.reading.assigned(place).isPaused = false
+    check('consumer.resume', PARTITION, place)
+    const owner = this.reading.find(place)
+    if (owner !== undefined) owner.isPaused = false
     this.reading.changed()
   }
 

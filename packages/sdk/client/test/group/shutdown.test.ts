@@ -180,3 +180,9 @@ it('a run in key order stops at an undecodable record only when all earlier ones
   await expect(running).rejects.toMatchObject({ name: 'DecodingError', record: { offset: 2 } })
   expect(group.committed.get(`${TOPIC}/0`)).toBe(2)
 })
+
+it('resume() ignores a partition that the member does not own, because a timer can outlast the assignment', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  const consumer = cluster.client().consumer(MEMBER)
+  expect(() => consumer.resume({ topic: TOPIC, partition: 0 })).not.toThrow()
+})

@@ -8,7 +8,7 @@ import type { Producer } from '../../producer/producer.ts'
 import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
 import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
-import { backoff } from '../../retry.ts'
+import { backoff, orAborted } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import type { HandlerContext } from './options.ts'
@@ -129,7 +129,10 @@ async function settled<K, V>(
   for (let failures = 0; !signal.aborted; failures++)
     try {
       // Each transaction resolves the previous one first.
-      return await producer.transaction(() => undefined)
+      return await orAborted(
+        producer.transaction(() => undefined),
+        signal,
+      )
     } catch (error) {
       // An abort by the cluster is also reported as such an error.
       if (!isRetriable(error) && !(error instanceof TimeoutError)) throw undecided

@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { EndTxnApi, ListOffsetsApi, OffsetCommitApi, ProduceApi, TxnOffsetCommitApi } from '@millrace/protocol'
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { text, TimeoutError } from '../../../src/index.ts'
 import { refusing } from '../../fake-answers.ts'
@@ -297,4 +298,29 @@ describe('a seek past the first batch of a transaction', () => {
     expect(seen).toEqual(expected)
     expect(committed).toHaveLength(1)
   })
+})
+
+it('stops asking for the outcome of a commit at the deadline of the close', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  cluster.write(TOPIC, 0, 'a')
+  ScriptedGroup.on(cluster)
+  const [asked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<'close'>()]
+  cluster.script(EndTxnApi, () => {
+    cluster.time.skip(3_000)
+    return 'close'
+  })
+  cluster.script(EndTxnApi, () => {
+    asked.resolve()
+    return released.promise
+  })
+  coordinateTransactions(cluster)
+  const client = cluster.client({ retryTimeoutMs: 2_000, requestTimeoutMs: 30_000 })
+  const consumer = client.consumer(MEMBER)
+  const producer = client.producer({ ...PRODUCER, transactionTimeoutMs: 2_000 })
+  const running = consumer.runInTransactions(producer, () => undefined).catch((error: unknown) => error)
+  await asked.promise
+  await consumer.close({ timeoutMs: 0 })
+  const outcome = await Promise.race([running, nextTurn('still running')])
+  released.resolve('close')
+  expect(outcome).toMatchObject({ maybeCommitted: true })
 })
