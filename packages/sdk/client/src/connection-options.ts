@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import { SASL_OPTION, TLS_OPTION } from './security/options.ts'
-import type { SaslMechanism, SaslOptions } from './security/sasl.ts'
+import type { SaslOptions } from './security/sasl.ts'
 import type { TlsOptions } from './security/tls.ts'
 
 const { listOf, numberFrom, optional, orNull, text } = argument
@@ -25,8 +25,8 @@ export interface ConnectionOptions {
   readonly maxRequestBytes?: number
   /** Enables TLS. `true` trusts Node's default CAs. */
   readonly tls?: boolean | TlsOptions | null | undefined
-  /** SASL authentication with a password, a token or another mechanism, such as `awsMskIam()`. */
-  readonly sasl?: SaslOptions | SaslMechanism | null | undefined
+  /** SASL authentication with a password, a token or another mechanism, such as `awsMskIam()` or `customSasl()`. */
+  readonly sasl?: SaslOptions | null | undefined
 }
 
 /** The argument checks of `ConnectionOptions`, for libraries whose own options include them. */

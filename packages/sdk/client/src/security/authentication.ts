@@ -52,7 +52,7 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
   try {
     const step = await (challenge === undefined ? exchange.next() : exchange.next(challenge))
     if (step.done === true ? challenge !== undefined : step.value instanceof Uint8Array) return step
-    throw Object.assign(new TypeError('the function sasl.exchange did not yield bytes'), { retriable: false })
+    throw Object.assign(new TypeError('the function exchange of customSasl did not yield bytes'), { retriable: false })
   } catch (error) {
     // That of `clientCredentials` has a message and a fix of its own.
     if (error instanceof ConnectionError) throw Object.assign(error, { credentialsFailed: isFinal(error) })

@@ -2,6 +2,7 @@ import { argument, MillraceError } from '@millrace/base'
 import { check, nonEmpty } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
 import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
+import { type CustomSasl, customSasl } from './custom-sasl.ts'
 import { oauthbearer } from './oauthbearer.ts'
 import { refuseUnknown } from './options.ts'
 import type { SaslMechanism } from './sasl.ts'
@@ -57,15 +58,17 @@ const OPTIONS = objectOf<AwsMskIamOptions>(
   refuseUnknown('Use region, profile, roleArn, roleSessionName or credentials.'),
 )
 
-/** Connections share a token for this long, so that they do not all ask AWS for credentials. */
-const REUSE_MS = 30_000
+/** Connections share a token for this long, so that they do not all ask AWS for credentials. A rejected one must be gone before `Rejections` gives up. */
+const REUSE_MS = 2_000
+/** Connections share a pending request for this long. */
+const PENDING_MS = 30_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
 
 /**
  * IAM authentication for Amazon MSK, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options, and if the package
  * `aws-msk-iam-sasl-signer-js` is not installed.
  */
-export function awsMskIam(options: AwsMskIamOptions = {}): SaslMechanism {
+export function awsMskIam(options: AwsMskIamOptions = {}): CustomSasl {
   check('awsMskIam', OPTIONS, options)
   if ([options.profile, options.roleArn, options.credentials].filter((one) => one !== undefined).length > 1)
     throw new MillraceError(
@@ -75,7 +78,7 @@ export function awsMskIam(options: AwsMskIamOptions = {}): SaslMechanism {
         fix: 'To assume a role with particular credentials, define a profile with role_arn and source_profile.',
       },
     )
-  return iamMechanism(loadCloudPackage('aws-msk-iam-sasl-signer-js') as Signer, options)
+  return customSasl(iamMechanism(loadCloudPackage('aws-msk-iam-sasl-signer-js') as Signer, options))
 }
 
 export function iamMechanism(signer: Signer, options: AwsMskIamOptions): SaslMechanism {
@@ -84,11 +87,11 @@ export function iamMechanism(signer: Signer, options: AwsMskIamOptions): SaslMec
     const region = options.region ?? defaultRegion(host)
     const nowMs = PROCESS.wallMs()
     if (last?.region !== region || nowMs >= last.untilMs)
-      last = { region, signed: sign(signer, { ...options, region }), untilMs: nowMs + REUSE_MS }
+      last = { region, signed: sign(signer, { ...options, region }), untilMs: nowMs + PENDING_MS }
     const current = last
     try {
       const signed = await current.signed
-      current.untilMs = Math.min(current.untilMs, signed.expiryTime - REUSE_MS)
+      current.untilMs = Math.min(current.untilMs, PROCESS.wallMs() + REUSE_MS, signed.expiryTime - REUSE_MS)
       return signed.token
     } catch (error) {
       current.untilMs = 0

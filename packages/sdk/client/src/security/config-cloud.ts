@@ -3,7 +3,7 @@ import type { LoginModule } from '@millrace/security'
 import { awsMskIam } from './aws-msk-iam.ts'
 import type { ClientSettings } from './client-config.ts'
 import { googleManagedKafka } from './google-managed-kafka.ts'
-import type { SaslMechanism } from './sasl.ts'
+import type { SaslOptions } from './sasl.ts'
 
 const JAAS = 'sasl.jaas.config'
 const CLIENT_HANDLER = 'sasl.client.callback.handler.class'
@@ -23,7 +23,7 @@ const AWS_OPTIONS = [
 const IGNORED_OPTIONS = new Set(['awsDebugCreds', 'awsMaxRetries', 'awsMaxBackOffTimeMs', 'awsStsRegion'])
 
 /** The mechanism of the cloud provider that the settings name; null if they name none. */
-export function cloudMechanism(settings: ClientSettings, module: LoginModule | null): SaslMechanism | null {
+export function cloudMechanism(settings: ClientSettings, module: LoginModule | null): SaslOptions | null {
   const mechanism = settings.get('sasl.mechanism')?.toUpperCase()
   const isAws = (key: string): boolean => settings.get(key)?.startsWith(AWS_CLASSES) === true
   const usesIam =
@@ -36,7 +36,7 @@ export function cloudMechanism(settings: ClientSettings, module: LoginModule | n
   return googleManagedKafka({ keyFile, principal })
 }
 
-function iamFrom(settings: ClientSettings, module: LoginModule | null): SaslMechanism {
+function iamFrom(settings: ClientSettings, module: LoginModule | null): SaslOptions {
   const options = moduleOptions(settings, module, AWS_OPTIONS)
   const {
     awsRegion: region,

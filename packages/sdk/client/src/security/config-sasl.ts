@@ -5,13 +5,13 @@ import type { ClientSettings } from './client-config.ts'
 import { clientCredentials } from './client-credentials.ts'
 import { cloudMechanism } from './config-cloud.ts'
 import type { TokenOptions } from './oauthbearer.ts'
-import type { SaslMechanism, SaslOptions } from './sasl.ts'
+import type { SaslOptions } from './sasl.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 const EXTENSION = 'extension_'
 
 /** Reads a client's `sasl.…` settings. */
-export function saslFrom(settings: ClientSettings): SaslOptions | SaslMechanism {
+export function saslFrom(settings: ClientSettings): SaslOptions {
   const module = readModule(settings)
   const cloud = cloudMechanism(settings, module)
   if (cloud !== null) return cloud

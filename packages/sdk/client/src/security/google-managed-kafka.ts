@@ -2,9 +2,9 @@ import { argument, MillraceError } from '@millrace/base'
 import { check, nonEmpty } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
 import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
+import { type CustomSasl, customSasl } from './custom-sasl.ts'
 import { oauthbearer } from './oauthbearer.ts'
 import { refuseUnknown } from './options.ts'
-import type { SaslMechanism } from './sasl.ts'
 
 const { objectOf, optional } = argument
 
@@ -40,12 +40,15 @@ const LIFETIME_MS = 300_000
  * Authentication for Google Cloud Managed Service for Apache Kafka, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options,
  * and if the package `google-auth-library` is not installed.
  */
-export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): SaslMechanism {
+export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): CustomSasl {
   check('googleManagedKafka', OPTIONS, options)
   const library = loadCloudPackage('google-auth-library') as { GoogleAuth: new (options: object) => GoogleAuth }
   const auth = new library.GoogleAuth({ scopes: [SCOPE], keyFile: options.keyFile })
   const principal = options.principal ?? process.env[PRINCIPAL_VARIABLE]
-  return { mechanism: 'OAUTHBEARER', exchange: () => oauthbearer({ token: () => kafkaToken(auth, principal) }) }
+  return customSasl({
+    mechanism: 'OAUTHBEARER',
+    exchange: () => oauthbearer({ token: () => kafkaToken(auth, principal) }),
+  })
 }
 
 /** The brokers expect the layout of a JWT, with the access token in the place of the signature. */

@@ -46,6 +46,10 @@ const tlsOptions = objectOf<TlsOptions>(
     passphrase: optional(secret),
     crl: optional(certificate),
     ciphers: optional(text),
+    ecdhCurve: optional(text),
+    sigalgs: optional(text),
+    secureProtocol: optional(text),
+    secureOptions: optional({ expected: 'a bit mask', fits: Number.isInteger }),
     minVersion: optional(version),
     maxVersion: optional(version),
     servername: optional(text),
@@ -95,11 +99,13 @@ const tokenOptions = objectOf<TokenOptions>(
   refuseUnknown('Use token, a function that returns the token as a string.'),
 )
 
-const customMechanism = objectOf<SaslMechanism>(
+export const CUSTOM_MECHANISM = objectOf<SaslMechanism>(
   'an object',
   { mechanism: text, exchange: { expected: 'an async generator function', fits: callback } },
   { open: true },
 )
+
+const customOptions = objectOf<{ readonly custom: unknown }>('an object', { custom: CUSTOM_MECHANISM }, { open: true })
 
 const mechanism = objectOf<{ readonly mechanism: unknown }>(
   'an object with mechanism',
@@ -112,7 +118,7 @@ export const SASL_OPTION: argument.Kind = {
   fits: (value) => NONE.has(value) || mechanism.fits(value),
   parts: (value, at) => {
     if (NONE.has(value)) return
-    if ('exchange' in value) return customMechanism.parts?.(value, at)
+    if ('custom' in value) return customOptions.parts?.(value, at)
     mechanism.parts?.(value, at)
     const isToken = (value as TokenOptions).mechanism === 'OAUTHBEARER'
     ;(isToken ? tokenOptions : passwordOptions).parts?.(value, at)

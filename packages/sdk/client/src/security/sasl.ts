@@ -1,5 +1,6 @@
 import type { Address } from '@millrace/base'
 import { noText } from './authentication.ts'
+import type { CustomSasl } from './custom-sasl.ts'
 import { oauthbearer, type TokenOptions, tokenSubject } from './oauthbearer.ts'
 import { Rejections } from './rejections.ts'
 import { scram } from './scram.ts'
@@ -27,8 +28,8 @@ export interface SaslMechanism {
 }
 
 /** The password or token in the option `sasl`, which HTTP servers can check too; null if it has neither. */
-export function passwordOrToken(sasl: SaslOptions | SaslMechanism | null | undefined): SaslOptions | null {
-  return typeof sasl !== 'object' || sasl === null || 'exchange' in sasl ? null : sasl
+export function passwordOrToken(sasl: SaslOptions | null | undefined): SaslOptions | null {
+  return typeof sasl !== 'object' || sasl === null || 'custom' in sasl ? null : sasl
 }
 
 /** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
@@ -42,13 +43,14 @@ export interface Authenticator {
   begin(broker: Address): SaslExchange
 }
 
-export function authenticatorOf(options: SaslOptions | SaslMechanism): Authenticator {
+export function authenticatorOf(options: SaslOptions | CustomSasl): Authenticator {
   const rejections = new Rejections()
-  if ('exchange' in options) {
+  if ('custom' in options) {
+    const { custom } = options
     const begin = async function* ({ host, port }: Address): SaslExchange {
-      yield* options.exchange({ host, port })
+      yield* custom.exchange({ host, port })
     }
-    return { mechanism: options.mechanism, name: `with ${options.mechanism}`, rejections, user: () => null, begin }
+    return { mechanism: custom.mechanism, name: `with ${custom.mechanism}`, rejections, user: () => null, begin }
   }
   const { mechanism } = options
   if (mechanism !== 'OAUTHBEARER') {

@@ -15,7 +15,19 @@ import {
 /** The client's TLS options, including the trusted CAs. They are those of `tls.connect` in Node. */
 export interface TlsOptions extends Pick<
   SecureContextOptions,
-  'ca' | 'cert' | 'key' | 'pfx' | 'passphrase' | 'ciphers' | 'minVersion' | 'maxVersion' | 'crl'
+  | 'ca'
+  | 'cert'
+  | 'key'
+  | 'pfx'
+  | 'passphrase'
+  | 'ciphers'
+  | 'minVersion'
+  | 'maxVersion'
+  | 'crl'
+  | 'ecdhCurve'
+  | 'sigalgs'
+  | 'secureProtocol'
+  | 'secureOptions'
 > {
   /** The name that the certificates of all brokers must have. Default: each broker's own host. */
   readonly servername?: string

@@ -7,8 +7,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
-import { clientConfig, passwordOrToken, type SaslMechanism } from '../../src/index.ts'
+import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
+import { clientConfig, customSasl, passwordOrToken } from '../../src/index.ts'
+import type { ClientConfig, ClientOptions, PasswordOptions, SaslMechanism, TokenOptions } from '../../src/index.ts'
+import { PROCESS } from '../../src/process-world.ts'
 import { iamMechanism, type Signer } from '../../src/security/aws-msk-iam.ts'
 import { loadCloudPackage } from '../../src/security/cloud-packages.ts'
 import { FakeCluster } from '../fake-cluster.ts'
@@ -66,22 +68,28 @@ describe('a custom mechanism', () => {
   it('exchanges several messages with the broker', async () => {
     const replies: Readonly<Record<string, string>> = { '127.0.0.1': 'abc', cba: '' }
     await using cluster = await startBroker((message) => replies[message] ?? new Error('wrong'))
-    const sasl: SaslMechanism = {
+    const sasl = customSasl({
       mechanism: 'REVERSE',
       async *exchange({ host }) {
         const challenge = yield Buffer.from(host)
         yield challenge.toReversed()
       },
-    }
+    })
     await cluster.client({ sasl }).admin.describeTopic('orders')
     expect(cluster.seen[1]?.request).toEqual({ mechanism: 'REVERSE' })
     expect(cluster.count(SaslAuthenticateApi)).toBe(2)
     expect(passwordOrToken(sasl)).toBeNull()
+    expect(sasl.token).toThrow('only to brokers')
+  })
+
+  it('adds no case for applications that narrow the option by its mechanism', () => {
+    type Option = NonNullable<(ClientConfig | ClientOptions)['sasl']>
+    expectTypeOf<Option>().toEqualTypeOf<PasswordOptions | TokenOptions>()
   })
 
   it.each([[[]], [['text']]])('fails at once if it yields %j', async (messages) => {
     await using cluster = await startBroker(() => '')
-    const sasl = { mechanism: 'WRONG', exchange: () => messages } as unknown as SaslMechanism
+    const sasl = customSasl({ mechanism: 'WRONG', exchange: () => messages } as unknown as SaslMechanism)
     await expect(cluster.client({ sasl }).admin.listTopics()).rejects.toThrow('did not yield bytes')
   })
 })
@@ -92,7 +100,7 @@ describe('IAM authentication', () => {
     [{ profile: 'billing' }, 'profile', { awsProfileName: 'billing' }],
     [{ roleArn: 'arn', roleSessionName: 'one' }, 'role', { awsRoleArn: 'arn', awsRoleSessionName: 'one' }],
   ])(
-    "with %j signs for the broker's region, and reuses a token but not a failure",
+    "with %j signs for the broker's region, and briefly reuses a token but not a failure",
     async (options, source, expected) => {
       const calls: object[] = []
       const signing = (token: string) => async (given: object) => {
@@ -114,6 +122,10 @@ describe('IAM authentication', () => {
       })
       for (const one of [await message(), await message()]) expect(one).toContain(`auth=Bearer ${source}`)
       expect(calls.slice(1)).toEqual([{ region: 'eu-west-1', ...expected }])
+      // A rejected token must be replaced while the client still reconnects.
+      const clock = vi.spyOn(PROCESS, 'wallMs').mockReturnValue(Date.now() + 3_000)
+      await message().finally(() => clock.mockRestore())
+      expect(calls).toHaveLength(3)
     },
   )
 
@@ -127,6 +139,13 @@ describe('IAM authentication', () => {
       clientConfig({ 'security.protocol': 'SASL_SSL', 'sasl.mechanism': 'AWS_MSK_IAM', 'sasl.jaas.config': jaas }),
     ).rejects.toThrow(problem)
   })
+})
+
+it("Node's options for the TLS handshake reach the secure context", async () => {
+  await using cluster = await FakeCluster.with('orders')
+  const tls = { secureProtocol: 'TLSv1_2_method', secureOptions: 0, ecdhCurve: 'P-256', sigalgs: 'ECDSA+SHA256' }
+  expect(() => cluster.client({ tls })).not.toThrow()
+  expect(() => cluster.client({ tls: { ...tls, ecdhCurve: 'none' } })).toThrow(/curve/i)
 })
 
 it('a missing package of a provider is named', () => {
