@@ -98,6 +98,7 @@ export class QueryGenerator {
       () => typed(`value->'${this.pick(['list', 'object', 'text'])}'->>${this.pick(STEPS)}`, 'text'),
       () => sql`coalesce(${field()}, '?')`,
       () => sql`case when ${this.field('flag', 'boolean')} then ${field()} else 'no' end`,
+      () => sql`nullif(${field()}, 'ada')`,
       () => sql`length(${field()})`,
       () => sql`0 + ${this.integer(1)}`,
     )
@@ -109,6 +110,7 @@ export class QueryGenerator {
       return sql`${this.pick(['', 'not'])} ${this.condition(this.random.below(depth))} ${this.pick(['and', 'or'])} ${this.condition(0)}`
     return this.oneOf(
       () => this.field('flag', 'boolean'),
+      () => sql`coalesce(${this.field('flag', 'boolean')}, false)`,
       () => sql`${this.field('flag', 'boolean')} is ${this.pick(['true', 'not true', 'false'])}`,
       () => sql`${this.integer(1)} ${this.pick(['=', '<>', '<', '>=', 'is distinct from'])} ${this.decimal()}`,
       () =>

@@ -67,11 +67,12 @@ export class RecordView {
     return undefined
   }
 
-  /** What `->>` gives in SQL: null for a field that is missing. Undefined where there are no fields at all. */
-  field(part: RecordPart, path: FieldPath): Scalar | null | undefined {
+  /** What `->>` gives in SQL: null for a field that is missing. Undefined where there are no fields at all. `text` is what `like` sees. */
+  field(part: RecordPart, path: FieldPath, form?: 'text'): Scalar | null | undefined {
     let found = this.fields(part)
     if (found === undefined) return undefined
     for (const step of path) found = partOf(found, step)
+    if (form === 'text' && (typeof found === 'boolean' || found instanceof Decimal)) return String(found)
     try {
       return scalarOf(found)
     } catch {

@@ -57,6 +57,14 @@ export function toNumber(value: SqlValue): SqlNumber | null {
   return /^[+-]?\d{1,40}$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : Number(text)
 }
 
+/** Drops the fraction. Throws where SQLite's cast would give the nearest 64-bit integer. */
+export function toInteger(value: SqlValue): bigint | null {
+  const number = toNumber(value)
+  if (typeof number !== 'number') return number
+  if (Math.abs(number) < 2 ** 63) return BigInt(Math.trunc(number))
+  throw new Error(`${String(value)} is out of range for a 64-bit integer. To approximate it, cast it to real.`)
+}
+
 function isInt64(value: bigint): boolean {
   return BigInt.asIntN(64, value) === value
 }

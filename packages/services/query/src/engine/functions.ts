@@ -10,7 +10,7 @@ import {
   sortKey,
 } from '../comparing/comparison.ts'
 import { unmarked } from '../comparing/marked-json.ts'
-import { type ArithmeticOperator, calculate, toNumber } from './arithmetic.ts'
+import { type ArithmeticOperator, calculate, toInteger, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
 /** The functions through which a rewritten statement compares and calculates. */
@@ -32,6 +32,7 @@ export const FUNCTIONS = {
   invalidTime: 'millrace_invalid_time',
   outOfDomain: 'millrace_out_of_domain',
   number: 'millrace_number',
+  integer: 'millrace_integer',
   calculate: 'millrace_calculate',
   divideFields: 'millrace_divide_fields',
   ranked: 'millrace_ranked',
@@ -82,6 +83,7 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
 /** Where SQLite would silently give null or 0, these fail or add a note. */
 function addOperators(add: AddFunction, onDoubt: OnDoubt): void {
   add(FUNCTIONS.number, toNumber)
+  add(FUNCTIONS.integer, toInteger)
   add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
   add(FUNCTIONS.divideFields, (left, right) => {
     const [a, b] = [toNumber(left), toNumber(right)]

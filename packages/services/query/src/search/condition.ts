@@ -9,7 +9,7 @@ import { pathIn } from './field-path.ts'
 import { allOf, anyOf, type Condition, inverse } from './verdict.ts'
 
 /** Reads a value from a record; undefined if the record cannot have it. */
-type Read = (record: RecordView) => Scalar | null | undefined
+type Read = (record: RecordView, form?: 'text') => Scalar | null | undefined
 
 interface Operand {
   readonly read: Read
@@ -131,7 +131,7 @@ export class ConditionParser {
           "Write, for example, value.name like 'A%'.",
         )
       return (record) => {
-        const text = left.read(record)
+        const text = left.read(record, 'text')
         return text === undefined || text === null ? null : isLike(String(text), pattern)
       }
     }
@@ -179,7 +179,7 @@ export class ConditionParser {
     const path = this.path()
     if (column === 'key' || column === 'value') {
       this.parts.add(column)
-      if (path.length > 0) return (record) => record.field(column, path)
+      if (path.length > 0) return (record, form) => record.field(column, path, form)
       return (record) => record.text(column) ?? (record.read(column).error === null ? null : undefined)
     }
     if (column === 'headers') {

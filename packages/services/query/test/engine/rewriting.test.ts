@@ -109,6 +109,13 @@ describe('a rewritten statement', () => {
     ["-value->>'n'", -5],
     ["value->>'d' % 0.4", 0.3],
     ["value->>'t' and value->'b'", 1],
+    ["not coalesce(value->>'t', false)", 0],
+    ["iif(json_extract(value, '$.t'), 'yes', 'no')", 'yes'],
+    ["(select count(*) from (select value->>'t' as flag) where flag)", 1],
+    ["cast(value->>'t' as boolean)", 1],
+    ["cast(value->>'d' as integer)", 1],
+    ["nullif(value->>'b', '') || iif(value->>'t', value->>'d', '')", 'true1.50'],
+    [`value->'s' = '"Ada"' and value->'n' = 5`, 1],
   ])('%s is %j', (sql, n) => {
     expect(rows(`select ${sql} as n from ${RECORD}`)).toEqual([{ n }])
   })
@@ -124,6 +131,9 @@ describe('a rewritten statement', () => {
     ["value->>'s'->>'x'", 'malformed JSON'],
     ["value->'l' || '[3]'", 'does not join'],
     ["value->'l'->>0 + 1", 'ambiguous'],
+    ["cast('18446744073709551615' as bigint)", 'out of range'],
+    ["value->'s' = 'Ada'", 'Use ->>'],
+    ["value->'s' in (1, 2, 3, 4, 5, 6, 7, 8, 'Ada')", 'Use ->>'],
   ])('%s fails: %s', (sql, message) => {
     expect(() => rows(`select ${sql} from ${RECORD}`)).toThrow(message)
   })

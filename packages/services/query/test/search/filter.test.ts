@@ -20,6 +20,12 @@ function matches(text: string, changes: Partial<ConsumedRecord> = {}): boolean {
 }
 
 describe('a condition', () => {
+  it('matches a pattern against a field as it is written, as SQL does', () => {
+    const record = { value: Buffer.from('{"paid":true,"total":1.50}') }
+    expect(matches("value.paid like 'true' and value.total like '%.50'", record)).toBe(true)
+    expect(matches("value.paid like '1'", record)).toBe(false)
+  })
+
   it.each([
     'value.total == null',
     'value.nosuch is null',

@@ -11,6 +11,7 @@ import {
   asText,
   calculated,
   called,
+  chosen,
   compared,
   concatenated,
   inList,
@@ -71,7 +72,7 @@ export class Expressions {
     for (;;) {
       const level = LEVEL_OF.get(this.cursor.word())
       if (level === undefined || level < least) return term
-      term = level === EQUALITY ? { sql: this.test(term) } : this.operation(term, level)
+      term = level === EQUALITY ? { sql: this.test(term), isCondition: true } : this.operation(term, level)
     }
   }
 
@@ -80,13 +81,14 @@ export class Expressions {
     const sign = cursor.take().toLowerCase()
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
-    if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
+    if (Object.hasOwn(OPERATORS, sign))
+      return { sql: compared(left, OPERATORS[sign] as Operator, right), isCondition: true }
     if (isArithmetic(sign)) return { sql: calculated(left, sign, right) }
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
     if (sign === '||') return { sql: concatenated(left, right), isCollated }
     const convert = sign === 'escape' ? asText : asCondition
-    return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated }
+    return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated, isCondition: sign !== 'escape' }
   }
 
   private field(json: Term, arrow: string, step: Term): Term {
@@ -154,7 +156,7 @@ export class Expressions {
     const { kind } = cursor.next
     if (kind === 'number') return numberTerm(cursor.take())
     if (kind === 'string' || word === 'null') return literalTerm(cursor.take())
-    if (cursor.takes('not')) return { sql: `(not ${asCondition(this.read(EQUALITY))})` }
+    if (cursor.takes('not')) return { sql: `(not ${asCondition(this.read(EQUALITY))})`, isCondition: true }
     if (cursor.takes('case')) return this.choice()
     if (cursor.takes('(')) return this.enclosed()
     if (kind !== 'sign') return this.named()
@@ -225,8 +227,9 @@ export class Expressions {
         cursor.needs(')')
       }
     if (cursor.takes('over')) clauses += ` over ${cursor.take()}`
-    const sql = called({ name, isDistinct, values, rest, clauses })
-    return name === 'coalesce' || name === 'ifnull' ? { sql, text: `${name}(${values.map(asText).join()})` } : { sql }
+    const call = { name, isDistinct, values, rest, clauses }
+    const [sql, text] = [chosen(call, (term) => term.sql), chosen(call, asText)]
+    return sql === null || text === null ? { sql: called(call), isCondition: name === 'exists' } : { sql, text }
   }
 }
 

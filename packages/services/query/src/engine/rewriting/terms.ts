@@ -18,6 +18,8 @@ export interface Term {
   readonly isJson?: boolean
   /** It is what `->>` gives. */
   readonly isField?: boolean
+  /** It is 1, 0 or null. */
+  readonly isCondition?: boolean
   /** The expression where text is needed, if SQLite's conversion would change a field. */
   readonly text?: string
   /** It is a query in parentheses. */
@@ -38,7 +40,19 @@ export function sortKeyOf(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
 }
 
+/** `value->'status' = 'new'` would never be true, because the JSON has quotation marks. */
+function checkComparable({ isJson }: Term, { sql, literal }: Term): void {
+  if (isJson !== true || literal?.startsWith("'") !== true) return
+  try {
+    JSON.parse(literal.slice(1, -1))
+  } catch {
+    throw new RefusedExpression(`-> gives JSON, and ${sql} is not JSON. Use ->> to compare a field with text.`)
+  }
+}
+
 export function compared(a: Term, operator: Operator, b: Term): string {
+  checkComparable(a, b)
+  checkComparable(b, a)
   if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
   if (a.parts !== undefined && b.parts !== undefined) return comparedRows(a.parts, operator, b.parts)
   const width = (a.parts ?? b.parts)?.length
@@ -75,9 +89,9 @@ export function asNumber({ sql }: Term): string {
   return `${FUNCTIONS.number}(${sql})`
 }
 
-/** SQLite would take a field with any text, also "true", for false. */
+/** SQLite would take any text, also "true", for false. A condition stays as it is, so that it can use an index. */
 export function asCondition(term: Term): string {
-  return term.isField === true || term.isJson === true ? `${FUNCTIONS.condition}(${term.sql})` : term.sql
+  return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${term.sql})`
 }
 
 /** `is`: the same as `=`, and true for two nulls. */
@@ -113,6 +127,7 @@ const MAX_COMPARED = 8
 export function inList(term: Term, list: readonly Term[]): string {
   const [first, second] = list
   if (first === undefined) return '0'
+  for (const one of list) checkComparable(term, one)
   if (first.isQuery === true && second === undefined) return inQuery(term, `select * from ${first.sql}`)
   if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
@@ -179,6 +194,23 @@ const HAS_DOMAIN = /^(?:sqrt|pow|power|ln|log|log2|log10|asin|acos|acosh|atanh)$
 const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff)$/
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
 
+/** A call that returns one of its arguments, each converted with `result`. Null for any other call. */
+export function chosen({ name, values }: Call, result: (term: Term) => string): string | null {
+  if (name === 'coalesce' || name === 'ifnull') return `${name}(${values.map(result).join()})`
+  if (name === 'iif' || name === 'if')
+    return `iif(${values.map((one, at) => (at % 2 === 0 && at < values.length - 1 ? asCondition(one) : result(one))).join()})`
+  const [first, second] = values
+  if (name !== 'nullif' || first === undefined || second === undefined || isRandom(first)) return null
+  return `iif(${compared(first, '=', second)}, null, ${result(first)})`
+}
+
+function castOperand(term: Term, type: string): string {
+  if (/text|char|clob/i.test(type)) return asText(term)
+  if (/bool/i.test(type)) return asCondition(term)
+  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${term.sql})`
+  return /blob/i.test(type) ? term.sql : asNumber(term)
+}
+
 export function called({ name, isDistinct, values, rest, clauses }: Call): string {
   const call = (all: readonly string[]): string =>
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
@@ -188,10 +220,9 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
   if (name === 'min' || name === 'max')
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
   if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
-  if (name === 'nullif' && second !== undefined && !isRandom(first))
-    return `iif(${compared(first, '=', second)}, null, ${first.sql})`
-  if (READS_TEXT.test(name) || (name === 'cast' && /text|char|clob/i.test(rest))) return call(values.map(asText))
-  if (READS_NUMBERS.test(name) || (name === 'cast' && !/blob/i.test(rest))) return call(values.map(asNumber))
+  if (name === 'cast') return call([castOperand(first, rest)])
+  if (READS_TEXT.test(name)) return call(values.map(asText))
+  if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   // These give null for invalid arguments. The text of the arguments is null if one of them is.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
