@@ -552,6 +552,9 @@ importers:
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
+      '@millrace/schema-model':
+        specifier: workspace:*
+        version: link:../../sdk/schema-model
       fastify:
         specifier: ^5.12.10
         version: 5.12.10

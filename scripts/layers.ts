@@ -55,7 +55,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'streams-s3': ['streams', 's3'],
   demo: ['client', 'streams'],
   'http-auth': ['client', 'base'],
-  connect: ['client', 'registry', 'http-auth', 'base'],
+  connect: ['client', 'registry', 'schema-model', 'http-auth', 'base'],
   cdc: ['connect', 'base'],
   'connect-postgres': ['cdc', 'connect', 'base'],
   'connect-mysql': ['cdc', 'connect', 'base'],

@@ -1,3 +1,4 @@
+import { hasValidDefault, InvalidSchema, type KnownTypes, parseType } from '@millrace/schema-model'
 import { isDeepStrictEqual } from 'node:util'
 import {
   DATE,
@@ -10,12 +11,13 @@ import {
   TIME,
   TIMESTAMP,
 } from '../schema.ts'
+import { withDefault } from './avro-defaults.ts'
 import { defaultMark, withLegacyDefault } from './avro-legacy-defaults.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
-import { parseToWrite } from './json-text.ts'
-import { decodeValue, encodeValue } from './json-values.ts'
+import { LongNumber, parseToWrite } from './json-text.ts'
+import { encodeValue } from './json-values.ts'
 
 /** A schema in Avro's JSON. The properties `connect.…` are those of Confluent's converter. */
 export type AvroSchema = string | readonly AvroSchema[] | AvroType
@@ -237,16 +239,38 @@ function mapOf({ keys, values }: Schema, more: object, names: Names): AvroSchema
   }
 }
 
+/** The named types that were seen, by their full names. */
+interface NamedTypes {
+  readonly schemas: Map<string, Schema>
+  readonly parsed: KnownTypes
+}
+
+/** The parsed types that belong to each caller's `known`, which a schema shares with its references. */
+const parsedTypes = new WeakMap<object, KnownTypes>()
+
 /** The schema of a connector for one of Avro. `known` has the named types that were seen, by their full names; `space` is the namespace around this one. */
 export function schemaOfAvro(avro: AvroSchema, known = new Map<string, Schema>(), space = ''): Schema {
+  const parsed = parsedTypes.get(known) ?? new Map<string, never>()
+  parsedTypes.set(known, parsed)
+  const text = JSON.stringify(avro, (_, part: unknown) => (part instanceof LongNumber ? parseToWrite(part.text) : part))
+  try {
+    parseType(parseToWrite(text), parsed)
+  } catch (error) {
+    // The description in a Parquet file can have names that Avro does not allow. Its defaults came from a connector's schema.
+    if (!(error instanceof InvalidSchema)) throw error
+  }
+  return connectSchema(avro, { schemas: known, parsed }, space)
+}
+
+function connectSchema(avro: AvroSchema, known: NamedTypes, space: string): Schema {
   if (typeof avro === 'string') return namedSchema(avro, known, space)
   if (!isUnion(avro)) return Object.freeze({ ...schemaOfType(avro, known, space), ...metadataOf(avro) })
   const branches = avro.filter((one) => one !== 'null')
   const [only] = branches
   if (branches.length === 1 && only !== undefined)
-    return Object.freeze({ ...schemaOfAvro(only, known, space), optional: true })
+    return Object.freeze({ ...connectSchema(only, known, space), optional: true })
   const names = branches.map((one) => typeNameOf(one, space))
-  const types = branches.map((one) => schemaOfAvro(one, known, space))
+  const types = branches.map((one) => connectSchema(one, known, space))
   return unionSchema(types, names, branches.length < avro.length)
 }
 
@@ -262,10 +286,11 @@ export function isUnion(avro: AvroSchema): avro is readonly AvroSchema[] {
   return Array.isArray(avro)
 }
 
-function namedSchema(name: string, known: ReadonlyMap<string, Schema>, space: string): Schema {
+function namedSchema(name: string, known: NamedTypes, space: string): Schema {
   if (name === 'null') return OPTIONAL_STRING
   const type = Object.hasOwn(FROM_AVRO, name) ? FROM_AVRO[name] : undefined
-  const schema = type === undefined ? (known.get(fullName(name, space)) ?? known.get(name)) : Object.freeze({ type })
+  const schema =
+    type === undefined ? (known.schemas.get(fullName(name, space)) ?? known.schemas.get(name)) : Object.freeze({ type })
   if (schema === undefined) throw new DataError(`Avro's type "${name}" is unknown`)
   return schema
 }
@@ -280,21 +305,21 @@ function ownName({ name, namespace = '' }: AvroType): string | undefined {
   return name === undefined ? undefined : fullName(name, namespace)
 }
 
-function schemaOfType(avro: AvroType, known: Map<string, Schema>, space: string): Schema {
+function schemaOfType(avro: AvroType, known: NamedTypes, space: string): Schema {
   const { type, logicalType, items, values } = avro
-  if (typeof type !== 'string') return schemaOfAvro(type, known, space)
+  if (typeof type !== 'string') return connectSchema(type, known, space)
   const name = ownName(avro)
   const full = fullName(name ?? NAMELESS, avro.namespace ?? space)
   if (type === 'record' || type === 'error') return recordSchema(avro, full, known)
-  if (type === 'array') return listSchema(schemaOfAvro(items as AvroSchema, known, space))
+  if (type === 'array') return listSchema(connectSchema(items as AvroSchema, known, space))
   if (type === 'map')
-    return { type: 'map', keys: { type: 'string' }, values: schemaOfAvro(values as AvroSchema, known, space) }
+    return { type: 'map', keys: { type: 'string' }, values: connectSchema(values as AvroSchema, known, space) }
   if (type === 'enum' || type === 'fixed') {
     const schema: Schema =
       type === 'enum'
         ? { type: 'string', parameters: { 'io.confluent.connect.avro.Enum': name ?? '' } }
         : bytesSchema(avro)
-    known.set(full, schema)
+    known.schemas.set(full, schema)
     return schema
   }
   if (type === 'bytes') return bytesSchema(avro)
@@ -318,58 +343,31 @@ function listSchema(item: Schema): Schema {
   return { type: 'map', keys: keys.schema, values: values.schema }
 }
 
-function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>): Schema {
+function recordSchema(avro: AvroType, full: string, known: NamedTypes): Schema {
   const { fields = [] } = avro
   // A registry omits the namespace of a type inside another of that namespace.
   const name = isFreeName(full, NAMELESS) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? NAMELESS)
   const space = namespace(full)
   const isFromConverter = 'connect.name' in avro || isFreeName(full, NAMELESS)
-  known.set(full, RECURSIVE)
+  const record = known.parsed.get(full)
+  const parsed = record !== undefined && 'fields' in record ? record.fields : []
+  const withoutDefault = new Set(parsed.filter((field) => !hasValidDefault(field)).map((field) => field.name))
+  known.schemas.set(full, RECURSIVE)
   const schema: Schema = {
     type: 'struct',
     ...(!isFreeName(name, NAMELESS) && { name }),
     fields: fields.map((field): Field => {
-      const own = schemaOfAvro(field.type, known, space)
+      const own = connectSchema(field.type, known, space)
       const legacy = isFromConverter ? withLegacyDefault(own, field) : null
-      return { name: field.name, schema: legacy ?? withDefault(own, field.default) }
+      return {
+        name: field.name,
+        schema: legacy ?? (withoutDefault.has(field.name) ? own : withDefault(own, field.default)),
+      }
     }),
     ...metadataOf(avro),
   }
-  known.set(full, schema)
+  known.schemas.set(full, schema)
   return schema
-}
-
-/** Registries do not validate defaults. One that does not match its type is ignored. */
-function withDefault(schema: Schema, json: unknown): Schema {
-  if (json === undefined || json === null) return schema
-  try {
-    return Object.freeze({ ...schema, default: defaultValue(schema, json) })
-  } catch (error) {
-    if (error instanceof DataError) return schema
-    throw error
-  }
-}
-
-function defaultValue(schema: Schema, json: unknown): unknown {
-  if (json === null && schema.optional === true) return null
-  if (json === null || json === undefined) return decodeValue(schema, json)
-  const { type, fields = [], keys, values } = schema
-  const [first] = fields
-  // The default of a union is one of its first type.
-  if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
-  const part = (own: Schema | undefined, one: unknown): unknown => defaultValue(own as Schema, one)
-  if (Array.isArray(json)) {
-    if (type === 'array') return json.map((one) => part(values, one))
-    const entries = json as ({ readonly key?: unknown; readonly value?: unknown } | null)[]
-    if (type === 'map') return new Map(entries.map((one) => [part(keys, one?.key), part(values, one?.value)]))
-  } else if (typeof json === 'object') {
-    const parts = new Map(Object.entries(json))
-    if (type === 'map') return new Map(Array.from(parts, ([key, one]) => [key, part(values, one)]))
-    if (type === 'struct')
-      return Object.fromEntries(fields.map((one) => [one.name, part(one.schema, parts.get(one.name))]))
-  }
-  if (type === 'bytes' && typeof json !== 'string') throw new DataError('the default of bytes is not a string')
-  return decodeValue(schema, type === 'bytes' ? Buffer.from(json as string, 'latin1').toString('base64') : json)
 }
 
 function metadataOf(avro: AvroType): Partial<Schema> {

@@ -49,6 +49,17 @@ describe('AvroConverter', () => {
     expect(value).toStrictEqual({ größe: 7, day: 'a' })
   })
 
+  it('does not replace a null with a default that Avro readers reject', async () => {
+    const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
+    const id = registered.push(`{"type":"record","name":"shop.Order","fields":[
+      {"name":"state","type":["null",{"type":"enum","name":"State","symbols":["NEW"]}],"default":"null"},
+      {"name":"count","type":["null","int"],"default":1.5},
+      {"name":"limit","type":["null","long"],"default":9223372036854775807}]}`)
+    const data = await converter.decode('t', Buffer.of(0, 0, 0, 0, id, 0, 0, 0))
+    expect(data.schema?.fields?.map(({ schema }) => schema.default)).toEqual([undefined, undefined, 2n ** 63n - 1n])
+    expect(json.encode('t', data)).toContain('{"state":null,"count":null,')
+  })
+
   it('reads the bytes of an earlier release with bytes.with.length', async () => {
     const config = validConfig(AVRO_CONFIG, { 'schema.registry.url': url, 'bytes.with.length': 'true' })
     const written = Buffer.of(0, 0, 0, 0, registered.push('"bytes"'), 4, 7, 8)

@@ -1,0 +1,38 @@
+// Converts the default of an Avro field to a connector's value.
+import type { Schema } from '../schema.ts'
+import { isUnionSchema } from './avro-unions.ts'
+import { DataError } from './data-error.ts'
+import { decodeValue } from './json-values.ts'
+
+/** Omits a default that the connector's schema cannot hold, such as that of a recursive record. */
+export function withDefault(schema: Schema, json: unknown): Schema {
+  if (json === undefined || json === null) return schema
+  try {
+    return Object.freeze({ ...schema, default: defaultValue(schema, json) })
+  } catch (error) {
+    if (error instanceof DataError) return schema
+    throw error
+  }
+}
+
+function defaultValue(schema: Schema, json: unknown): unknown {
+  if (json === null && schema.optional === true) return null
+  if (json === null || json === undefined) return decodeValue(schema, json)
+  const { type, fields = [], keys, values } = schema
+  const [first] = fields
+  // The default of a union is one of its first type.
+  if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
+  const part = (own: Schema | undefined, one: unknown): unknown => defaultValue(own as Schema, one)
+  if (Array.isArray(json)) {
+    if (type === 'array') return json.map((one) => part(values, one))
+    const entries = json as ({ readonly key?: unknown; readonly value?: unknown } | null)[]
+    if (type === 'map') return new Map(entries.map((one) => [part(keys, one?.key), part(values, one?.value)]))
+  } else if (typeof json === 'object') {
+    const parts = new Map(Object.entries(json))
+    if (type === 'map') return new Map(Array.from(parts, ([key, one]) => [key, part(values, one)]))
+    if (type === 'struct')
+      return Object.fromEntries(fields.map((one) => [one.name, part(one.schema, parts.get(one.name))]))
+  }
+  if (type === 'bytes' && typeof json !== 'string') throw new DataError('the default of bytes is not a string')
+  return decodeValue(schema, type === 'bytes' ? Buffer.from(json as string, 'latin1').toString('base64') : json)
+}
