@@ -10,7 +10,7 @@ import type { DiskReport } from './controller-link/disk-report.ts'
 import type { CollectedChanges } from './controller-link/image-changes.ts'
 import { Membership, type MembershipParts } from './controller-link/membership.ts'
 import type { MembershipEvents } from './controller-link/membership-events.ts'
-import { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
+import { ProducerIdBlocks, randomProducerId } from './controller-link/producer-id-blocks.ts'
 import { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
 import { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
 import type { CoordinatorBroker } from './coordinators/runtime/coordinator.ts'
@@ -148,7 +148,9 @@ class BrokerNode implements Broker, BrokerInspection {
     this.nodeStreams = new NodeStreams(world, membership)
     this.lags = new LagService({ ...shared, groups, shareStates })
     const firstId = (): number => firstProducerId(image.configs({ kind: 'broker', name: '' }))
-    const producerIds = new ProducerIdBlocks(membership, firstId)
+    const earlyId = (): number | null =>
+      tiering?.ownership.state === 'foreign' ? randomProducerId(world.random) : null
+    const producerIds = new ProducerIdBlocks(membership, firstId, earlyId)
     const transactions = new TransactionServices({ broker, requests, producerIds, groups, replicas: served })
     const replicaParts = {
       ...shared,

@@ -1,4 +1,4 @@
-import type { PartitionOrigin, SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
+import type { PartitionOrigin, SinkContext, SinkRecord, TopicDescription, TopicPartition } from '@millrace/connect'
 import type { Config } from './config.ts'
 import type { Indices, Notes } from './indices.ts'
 import type { Target } from './targets.ts'
@@ -15,7 +15,7 @@ export class OffsetIds {
   private readonly indices: Indices
   private readonly context: SinkContext<Config>
   /** The partition of a recreated topic is a different object. */
-  private readonly topicIds = new WeakMap<TopicPartition, string>()
+  private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly origins = new WeakMap<TopicPartition, PartitionOrigin | null>()
   /** The partitions whose origin is from before their promotion. */
   private unpromoted: TopicPartition[] = []
@@ -35,13 +35,15 @@ export class OffsetIds {
 
   /** Call it before anything that can take long, during which another topic can get the name. */
   async identify({ source }: SinkRecord): Promise<void> {
-    if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
+    if (!this.topics.has(source)) this.topics.set(source, await this.context.topic(source.topic))
   }
 
   /** The record must be identified, and the index prepared. */
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
-    const own = this.topicIds.get(source) as string
-    const id = `${source.topic}+${source.partition}+${offset}`
+    const { id: own, restores } = this.topics.get(source) as TopicDescription
+    // A restore reuses offsets. An index replaces the lost record, but a data stream would drop the new one.
+    const suffix = target.isStream && restores !== undefined ? `+restore${restores}` : ''
+    const id = `${source.topic}+${source.partition}+${offset}${suffix}`
     const first = await this.firstId(target, source.topic, own)
     if (first === own) return id
     const origin = await this.originOf(source)

@@ -40,6 +40,16 @@ describe.each<{ index: string; settings: Properties }>([
     expect(stored()).toEqual(['events+0+0 of first', 'events+0+0+second of second', 'events+0+0+third of third'])
   })
 
+  it('stores a record once that has the offset of one that a restore has lost', async () => {
+    await store('first', 'lost')
+    const options = { topics: { events: { id: 'first', partitions: 1, restores: 1 } } }
+    for (let task = 0; task < 2; task++) {
+      await using run = await runSink(elasticsearchSink, { 'connection.url': cluster.url, ...settings }, options)
+      await put(run, 'new')
+    }
+    expect(stored()).toEqual(index === 'events' ? ['events+0+0 new'] : ['events+0+0 lost', 'events+0+0+restore1 new'])
+  })
+
   it('has each record of a migrated topic once, and keeps those that a failover has lost', async () => {
     await using before = await start('first')
     for (const text of ['a', 'b', 'lost']) await put(before, text)

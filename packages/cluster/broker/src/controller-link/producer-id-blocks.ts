@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { COPIED_IDS, ErrorCode, type Random } from '@millrace/base'
 import {
   initIdempotentProducer,
   type InitProducerIdResult,
@@ -11,21 +11,32 @@ interface BlockSource {
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
 }
 
+/**
+ * An id for a cluster that waits for its restore. The restored logs may have any id of a block, and would treat the batches of its new
+ * producer as duplicates. These 2^50 ids are above all blocks.
+ */
+export function randomProducerId(random: Random): number {
+  return COPIED_IDS - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
+}
+
 /** The producer ids that this broker assigns to clients. It requests another block from the controller when a client needs an id and few are left. */
 export class ProducerIdBlocks {
   private readonly controller: BlockSource
   private readonly first: () => number
+  /** The id for an idempotent producer; null for one of a block. */
+  private readonly overrideId: () => number | null
   private readonly ids = new ProducerIds()
 
   /** `first` is the lowest id that may be assigned: others may be in use at a cluster from which topics were copied. */
-  constructor(controller: BlockSource, first: () => number = () => 0) {
+  constructor(controller: BlockSource, first: () => number = () => 0, overrideId: () => number | null = () => null) {
     this.controller = controller
     this.first = first
+    this.overrideId = overrideId
   }
 
   /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
   init(identity: ProducerIdentity): InitProducerIdResult {
-    const result = initIdempotentProducer(identity, { take: () => this.ids.take(this.first()) })
+    const result = initIdempotentProducer(identity, { take: () => this.overrideId() ?? this.ids.take(this.first()) })
     if (this.ids.wanted) this.ask()
     return result
   }

@@ -3,6 +3,7 @@ import {
   IoError,
   listAll,
   type ObjectDone,
+  type ObjectPage,
   type ObjectStore,
   type Random,
   randomUuid,
@@ -13,7 +14,7 @@ import {
 import { type ClusterImage, restoreAttempt, tierGeneration } from '@millrace/metadata'
 import { TOPICS_FOLDER } from '../format/keys.ts'
 import { SNAPSHOTS_FOLDER, snapshotsIn } from '../format/snapshot.ts'
-import { POINTS_FOLDER } from '../points/keys.ts'
+import { POINTS_FOLDER, pointsIn } from '../points/keys.ts'
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
 import { claimKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
 
@@ -223,6 +224,7 @@ export class BucketOwnership {
   private compare(listed: Confirmation, heartbeat: Heartbeat | null): void {
     const { image, world, leaseMs } = this.parts
     if (heartbeat === null && this.hasHeartbeat) return this.check()
+    if (heartbeat === null && this.refusal === 'outdated') return this.liftFence(listed)
     if (heartbeat?.createdMs !== this.heartbeatCreatedMs) this.bucketGeneration = 0
     this.heartbeatCreatedMs = heartbeat?.createdMs ?? null
     this.bucketGeneration = Math.max(this.bucketGeneration, heartbeat?.generation ?? 0)
@@ -246,6 +248,16 @@ export class BucketOwnership {
         this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
       })
     })
+  }
+
+  /** The operator has removed the heartbeat. New points must not continue those of the history that this cluster has lost. */
+  private liftFence(listed: Confirmation): void {
+    const proceed = this.step<Pick<ObjectPage, 'objects'>>(({ objects }) => {
+      if (pointsIn(objects).some(({ owner }) => owner.token === listed.owner.token)) return this.refuse('outdated')
+      this.refusal = null
+      this.compare(listed, null)
+    })
+    listAll(this.parts.store, { prefix: POINTS_FOLDER, folders: true }, proceed)
   }
 
   private get isBehind(): boolean {

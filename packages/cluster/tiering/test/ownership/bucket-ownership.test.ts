@@ -143,7 +143,12 @@ test.each(SEEDS)('a cluster is fenced if, and only if, its metadata is older tha
   runWithFaults(60, () => expect(states()).not.toContain('owned'))
   expect(bucket.objects).toEqual(before)
   expect(states()).toEqual(['outdated', 'outdated', 'outdated'])
+  const point = `points/${ownerName({ counter: 1, token })}-000000000001-1-${'0'.repeat(16)}.point`
+  bucket.objects.set(point, new Uint8Array(1))
   bucket.objects.delete(/owners\/\S+heartbeat/.exec(brokers[0]?.ownership.problem ?? '')?.[0] ?? '')
+  time.pass(2 * LEASE_MS)
+  expect(states()).toEqual(['outdated', 'outdated', 'outdated'])
+  bucket.objects.delete(point)
   time.pass(2 * LEASE_MS)
   expect(states()).toEqual(['owned', 'owned', 'owned'])
 })

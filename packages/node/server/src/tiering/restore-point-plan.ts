@@ -1,5 +1,13 @@
 import { countOf, isoTime } from '@millrace/base'
-import { isTiered, type PartitionImage, partitionKey, targetOf, type TopicImage, topicSource } from '@millrace/metadata'
+import {
+  isTiered,
+  NO_TIER_HEAD,
+  type PartitionImage,
+  partitionKey,
+  targetOf,
+  type TopicImage,
+  topicSource,
+} from '@millrace/metadata'
 import {
   adopt,
   type Bucket,
@@ -169,10 +177,12 @@ async function planPartition(
   // Uploads of an excluded topic cause no new point, so all of them may be later than this one.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  const head = log.head && {
-    ...log.head,
-    version: log.head.version + laterOwners * RESTORE_GAP,
-    startOffset: Math.max(log.head.startOffset, log.startOffset),
+  // Later points may have a head where this one has none. Sweeps keep their objects only below the current version.
+  const saved = log.head ?? (isTiered(point.image, topic) ? NO_TIER_HEAD : null)
+  const head = saved && {
+    ...saved,
+    version: saved.version + laterOwners * RESTORE_GAP,
+    startOffset: Math.max(saved.startOffset, log.startOffset),
   }
   return { ...withoutObjects({ ...known, head: null }), head, log }
 }
