@@ -103,7 +103,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     for (const topic of ['plain', 'orders']) expect(await contents(next, topic)).toEqual(expected)
     const listed = await next.client.admin.transactions.list()
     expect(listed.filter(({ producerId }) => producerId < 1e9)).toEqual([])
-    expect([await register(next, 'two', 'long'), await register(next, 'one', 'int')]).toEqual([2, 1])
+    expect([await register(next, 'two', 'long'), await register(next, 'one', 'int')]).toEqual([1_000_002, 1])
     await upload(next, 'orders', ['c'])
     expect(await valuesOf(next, 'orders')).toEqual(['b', 'committed', 'decided', 'c'])
   })
