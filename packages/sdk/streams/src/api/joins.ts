@@ -2,6 +2,7 @@ import { durationLiteral } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
+import { hasTtl } from '../graph/topology.ts'
 import type { StreamRecord } from '../row.ts'
 import { asOf, type Versions } from '../steps/as-of.ts'
 import { heldStore } from '../steps/held-rows.ts'
@@ -62,6 +63,7 @@ interface JoinCall<Options> {
 }
 
 export type StreamJoinCall = JoinCall<StreamJoinOptions<JoinKind>>
+type AsOfCall = JoinCall<AsOfOptions<LookupKind>> & { readonly table: TableOrigin<unknown, unknown> | undefined }
 export type LookupJoinCall = JoinCall<
   TableJoinOptions<LookupKind> & { readonly key?: (value: unknown, record: StreamRecord) => unknown }
 >
@@ -128,7 +130,7 @@ export function joinLookup<K, V>(
 export function joinAsOf<K, V, W>(
   builder: Builder,
   sides: readonly [Origin<K, V>, Origin<K, W>],
-  { name, options, merge }: JoinCall<AsOfOptions<LookupKind>>,
+  { name, options, merge, table }: AsOfCall,
 ): Origin<K, unknown> {
   checkOptions('stream.asOf', AS_OF, options)
   const { keep, kind = 'inner' } = options
@@ -146,6 +148,7 @@ export function joinAsOf<K, V, W>(
   // A timer emits a version only when the watermark has passed its time.
   const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
   const stores = { versions: name, timers: timers.name, held: held.name }
+  const expires = builder.nodes.some((node) => hasTtl(node) && table?.reads.includes(node.name) === true)
   const input = builder.step({
     type: 'asOf',
     name,
@@ -153,7 +156,7 @@ export function joinAsOf<K, V, W>(
     stores: [store, timers, held],
     settings: { kind, keep: durationLiteral(keepMs) },
     keepMs,
-    create: asOf({ stores, keepMs, waitMs, kind, merge }),
+    create: asOf({ stores, keepMs, waitMs, table: expires ? table?.read : undefined, kind, merge }),
   })
   return { ...left, input, value: json() }
 }

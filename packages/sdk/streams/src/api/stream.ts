@@ -207,7 +207,8 @@ export class Stream<K, V> {
     options: AsOfOptions<Kind>,
     merge: (left: V, right: Right<W, Kind>) => R,
   ): Stream<K, R> {
-    const call = { name, options, merge: merge as Merge }
+    const table = 'changes' in versions ? (versions.origin as TableOrigin<unknown, unknown>) : undefined
+    const call = { name, options, merge: merge as Merge, table }
     return this.builder.stream(joinAsOf(this.builder, [this.origin, versions.origin], call) as Origin<K, R>)
   }
 

@@ -55,7 +55,7 @@ export function storedTable<K, V>(
     settings: ttl === undefined ? {} : { ttl },
     create: storeTable(name, expiry),
   })
-  return { ...source, input, read: readStore(name), reads: [name] }
+  return { ...source, input, read: readStore(name, expiry), reads: [name] }
 }
 
 /** A table with the aggregates of each key. */
@@ -77,15 +77,15 @@ export function aggregatedTable<K, R>(
     kinds: combined.kinds,
     create: aggregate(name, combined, expiry),
   })
-  const read = readResults(readStore<K, States>(name), result)
+  const read = readResults(readStore<K, States>(name, expiry), result)
   return { ...source, key, value: json<R>(), input, read, reads: [name] }
 }
 
 function readResults<K, R>(read: TableReader<K, States>, result: (states: States) => R): TableReader<K, R> {
   return (context) => {
     const lookup = read(context)
-    return (key, since) => {
-      const { value, timestamp } = lookup(key, since)
+    return (key, since, at) => {
+      const { value, timestamp } = lookup(key, since, at)
       return { value: value === undefined ? undefined : (orNothing(() => result(value)).value ?? undefined), timestamp }
     }
   }

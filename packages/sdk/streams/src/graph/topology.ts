@@ -121,6 +121,11 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   }
 }
 
+/** Whether a node stores a table whose keys expire. */
+export function hasTtl(node: Node): boolean {
+  return node.kind === 'step' && 'ttl' in node.settings
+}
+
 /** The nodes whose rows or state a node reads. */
 function dependencies(node: Node, nodes: readonly Node[]): string[] {
   const reads = node.kind === 'step' ? node.reads : []

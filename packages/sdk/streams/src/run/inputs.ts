@@ -128,13 +128,21 @@ export class Inputs {
   private async look(inputs: readonly Input[]): Promise<void> {
     this.isLooking = true
     try {
-      const ends = await this.endsOf(inputs)
+      const { admin } = this.client
+      const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
+      const ends = await admin.partitionOffsets(partitions, 'latest')
+      // An open transaction is waited for no longer than an idle input. After that, its records are ignored for now.
+      const limit = performance.now() - 2 * this.idleMs
+      const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
+      const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
       setTimeout(() => {
         this.guard(() => {
           const now = performance.now()
-          for (const [at, input] of inputs.entries())
-            if (input.passMarkers() >= (ends[at] ?? Infinity)) this.atEnd.set(input, now)
+          for (const [at, input] of inputs.entries()) {
+            if (input.passMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
+            if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
+          }
         })
         this.isLooking = false
         this.changed()
@@ -146,18 +154,7 @@ export class Inputs {
     }
   }
 
-  /** An open transaction is waited for no longer than an idle input. After that, its records are ignored for now. */
-  private async endsOf(inputs: readonly Input[]): Promise<readonly (number | null)[]> {
-    const { admin } = this.client
-    const places = inputs.map(({ topic, partition }) => ({ topic, partition }))
-    const ends = await admin.partitionOffsets(places, 'latest')
-    const limit = performance.now() - 2 * this.idleMs
-    if (!inputs.some((input) => (this.heldSince.get(input) ?? Infinity) < limit)) return ends
-    const stable = await admin.partitionOffsets(places, 'last-stable')
-    return inputs.map((input, at) => ((this.heldSince.get(input) ?? Infinity) < limit ? stable[at] : ends[at]) ?? null)
-  }
-
-  /** A timer cannot throw, so `next` throws its error. */
+  /** A timer cannot throw, so `heads` throws its error. */
   private guard(run: () => void): void {
     try {
       run()

@@ -16,7 +16,7 @@ import { emitComputed, emitDeletion, orNothing } from './tables.ts'
  */
 export function aggregate(store: string, combined: Combined<unknown>, expiry: Expiry | null): Create {
   return (context) => {
-    const operator = new AggregateOperator(context, { store, combined, expiry })
+    const operator = new AggregateOperator(context, store, combined, expiry)
     return (row) => operator.receive(row)
   }
 }
@@ -31,16 +31,13 @@ class AggregateOperator {
   private readonly totals: ExpiringStore<unknown, States>
   private readonly emit: (row: Row) => void
 
-  constructor(
-    context: StepContext,
-    { store, combined, expiry }: { store: string; combined: Combined<unknown>; expiry: Expiry | null },
-  ) {
+  constructor(context: StepContext, store: string, combined: Combined<unknown>, expiry: Expiry | null) {
     this.context = context
     this.store = store
     this.combined = combined
     this.emit = context.output()
     const onExpired = emitDeletion(this.emit, (states) => orNothing(() => combined.result(states as States)).value)
-    this.totals = expiringStore(context, { store, expiry, onExpired })
+    this.totals = expiringStore(context, store, expiry, onExpired)
   }
 
   receive(row: Row): void {
@@ -62,7 +59,9 @@ class AggregateOperator {
       context.failed(error, row)
       after = this.withFailed(left, value)
       if (after === undefined || after === before) return
-      after = this.setFirst(key, [after, left], timestamp)
+      const tryToStore = (states?: States): boolean =>
+        states !== undefined && orNothing(() => totals.set(key, states, timestamp)).error === undefined
+      after = [after, left].find(tryToStore)
       if (after === undefined) return
     }
     const states = after
@@ -100,13 +99,6 @@ class AggregateOperator {
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...uncountedIn(states), hashOf(value)])
-  }
-
-  /** Stores the first of these that fits. */
-  private setFirst(key: unknown, choices: readonly (States | undefined)[], timestamp: number): States | undefined {
-    return choices.find(
-      (states) => states !== undefined && orNothing(() => this.totals.set(key, states, timestamp)).error === undefined,
-    )
   }
 }
 

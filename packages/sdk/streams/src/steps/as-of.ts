@@ -1,8 +1,9 @@
 import type { Create } from '../graph/node.ts'
 import { Row } from '../row.ts'
-import type { Item, Part } from '../task/lists.ts'
+import type { Part } from '../task/lists.ts'
 import { HeldRows } from './held-rows.ts'
 import type { Join } from './stream-join.ts'
+import type { TableReader } from './tables.ts'
 
 /** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
 export type Versions = Part<unknown>
@@ -12,15 +13,18 @@ export interface AsOfJoin extends Join {
   readonly keepMs: number
   /** If versions can arrive after newer records, a record waits until the watermark is this far beyond it. Otherwise null. */
   readonly waitMs: number | null
+  /** The table that has the versions, if its values expire. */
+  readonly table: TableReader<unknown, unknown> | undefined
 }
 
 /**
  * Joins each record of input 0 with the version of its key that was valid at the time of the record. Input 1 has the versions. They are kept for `keepMs`
  * after the next one; the latest one stays.
  */
-export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): Create {
+export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): Create {
   return (context) => {
     const versions = context.store<unknown, Versions>(stores.versions)
+    const lookup = table?.(context)
     const emit = context.output()
     const forget = (time: number, key: unknown): void => {
       const { value, timestamp } = versions.entry(key)
@@ -29,6 +33,9 @@ export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): Create 
       const items = value.items.slice(Math.max(0, first))
       if (items.length === 1 && items[0]?.value === null) versions.delete(key, timestamp)
       else if (first > 0) versions.set(key, { items, last: 0 }, timestamp)
+      const last = items.at(-1)
+      // The timer of this deletion may have been set with a shorter `keep`.
+      if (items.length > 1 && last?.value === null) timers.set(last.time + keepMs, key)
     }
     const timers = context.timers(stores.timers, forget, 'records')
     const addVersion = ({ key, value, timestamp: time }: Row): void => {
@@ -38,16 +45,16 @@ export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): Create 
       const isSame = items[at - 1]?.time === time
       const next = items.toSpliced(isSame ? at - 1 : at, isSame ? 1 : 0, { time, value, mark: 0 })
       const horizon = context.safeWatermark() - keepMs
-      const first = Math.max(
-        0,
-        next.findLastIndex((item) => item.time <= horizon),
-      )
-      versions.set(key, { items: next.slice(first), last: 0 }, Math.max(timestamp, time))
+      const first = next.findLastIndex((item) => item.time <= horizon)
+      versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
       // A deleted key without other versions can be removed once no lookup can need an earlier version.
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
-      const found = validAt(versions.get(row.key)?.items ?? [], row.timestamp)
+      const version = versions.get(row.key)?.items.findLast((item) => item.time <= row.timestamp)
+      // The table may not have emitted the expiry of its current value yet.
+      const isCurrent = lookup !== undefined && lookup(row.key).timestamp === version?.time
+      const found = (isCurrent ? lookup(row.key, undefined, row.timestamp) : version)?.value ?? null
       if (found !== null || kind === 'left') emit(new Row(row.key, merge(row.value, found), row))
       else context.count('withoutPartner')
     }
@@ -62,8 +69,4 @@ export function asOf({ stores, keepMs, waitMs, kind, merge }: AsOfJoin): Create 
       else join(row)
     }
   }
-}
-
-function validAt(items: readonly Item<unknown>[], time: number): unknown {
-  return items.findLast((item) => item.time <= time)?.value ?? null
 }

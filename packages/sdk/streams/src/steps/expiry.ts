@@ -21,6 +21,11 @@ export function expiryStores(expiry: Expiry | null, key: Format<unknown>): Store
   ]
 }
 
+/** When an entry with this timestamp expires. That is not before its timer, which a key from before the TTL lacks. */
+export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: unknown, timestamp: number): number {
+  return Math.max(timestamp + ttlMs + 1, context.store<unknown, number>(`${timers}-times`).get(key) ?? Infinity)
+}
+
 /** Called with the key and the value of an entry that has expired. */
 export type OnExpired = (key: unknown, value: unknown, time: number) => void
 
@@ -39,11 +44,9 @@ export interface ExpiringStore<K, V> extends Store<K, V> {
  */
 export function expiringStore<K, V>(
   context: StepContext,
-  {
-    store,
-    expiry,
-    onExpired,
-  }: { readonly store: string; readonly expiry: Expiry | null; readonly onExpired?: OnExpired },
+  store: string,
+  expiry: Expiry | null,
+  onExpired?: OnExpired,
 ): ExpiringStore<K, V> {
   const entries = context.store<K, V>(store)
   const common = {

@@ -186,10 +186,8 @@ export function answer(store: string, { table, keys, values }: Side): Create {
       if (isOver) return subscribers.remove(of, subscriber.from, row.timestamp)
       subscribers.add(of, subscriber, row.timestamp)
       const { value = null, timestamp } = lookup(row.key)
-      send(subscriber, of, {
-        value,
-        row: new Row(row.key, null, { timestamp: Math.max(timestamp, row.timestamp), headers: NO_HEADERS }),
-      })
+      const source = { timestamp: Math.max(timestamp, row.timestamp), headers: NO_HEADERS }
+      send(subscriber, of, { value, row: new Row(row.key, null, source) })
     }
   }
 }

@@ -14,7 +14,7 @@ export function lookupJoin(
     const emit = context.output()
     return (row) => {
       const key = keyOf === null ? row.key : keyOf(row.value, row)
-      const found = key === null || key === undefined ? undefined : lookup(key).value
+      const found = key === null || key === undefined ? undefined : lookup(key, undefined, row.timestamp).value
       if (found !== undefined || kind === 'left') emit(new Row(row.key, merge(row.value, found ?? null), row))
       else context.count('withoutPartner')
     }
@@ -67,8 +67,8 @@ interface Joinable {
 export function readJoined({ left, right, kind, merge }: TablePair): TableReader<unknown, unknown> {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]
-    return (key, since) => {
-      const [a, b] = [readLeft(key, since), readRight(key, since)]
+    return (key, since, at) => {
+      const [a, b] = [readLeft(key, since, at), readRight(key, since, at)]
       const { value } = orNothing(() => joined(a.value ?? null, b.value ?? null, { kind, merge }))
       return value === null ? NOTHING : { value, timestamp: Math.max(a.timestamp, b.timestamp) }
     }

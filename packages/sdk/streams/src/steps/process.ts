@@ -101,15 +101,15 @@ class ProcessOperator implements ProcessContext {
     this.step = step
     this.emit = context.output()
     this.times = context.store(step.timerTimes)
-    const queues = (this.queues = {
+    this.queues = {
       event: context.timers(step.timers, (time, key) => this.fire('event', time, key)),
       wall: context.timers(step.timers, (time, key) => this.fire('wall', time, key), 'wall'),
-    })
+    }
     this.held = new HeldRows(context, step.held, (row) => this.handle(row))
     // A worker of an earlier version, which ignores these timers, may have owned the task in the meantime.
-    for (const { key, start } of this.held.stored) queues.event.set(start, key)
+    for (const { key, start } of this.held.stored) this.queues.event.set(start, key)
     for (const [name, { store, expiry }] of Object.entries(step.state)) {
-      const entries = expiringStore<unknown, unknown>(context, { store, expiry })
+      const entries = expiringStore<unknown, unknown>(context, store, expiry)
       this.state[name] = this.keyState(entries)
       this.all.push(context.store(store))
       if (expiry !== null) this.stores.push(entries)
@@ -127,12 +127,12 @@ class ProcessOperator implements ProcessContext {
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return
-        queues[clock].set(at, this.key)
+        this.queues[clock].set(at, this.key)
         this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
         // A timer that is rescheduled with each record would be stored for each of them.
         const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
         if (before !== undefined && !isShared && !this.held.has(this.key))
-          queues[before.clock].forget(before.at, this.key)
+          this.queues[before.clock].forget(before.at, this.key)
       },
       clear: (name) => this.forget(name),
     }
@@ -229,13 +229,11 @@ class ProcessOperator implements ProcessContext {
   }
 
   private keyState(store: Store<unknown, unknown>): KeyState<unknown> {
-    // oxlint-disable-next-line typescript/no-this-alias -- The object has methods of its own.
-    const operator = this
     return {
       get: () => store.get(this.key),
-      set(value) {
+      set: (value) => {
         refusePromise(value, 'the state')
-        store.set(operator.key, value, operator.timestamp)
+        store.set(this.key, value, this.timestamp)
       },
       delete: () => store.delete(this.key, this.timestamp),
     }

@@ -84,7 +84,7 @@ class StreamJoinOperator {
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs < this.context.watermark()
-    const hasPartner = this.visitPartners(row, side, { from: time - beforeMs, to: time + afterMs })
+    const hasPartner = this.visitPartners(row, side, time - beforeMs, time + afterMs)
     if (isLate) {
       if (!hasPartner && isOuter) this.emitPair(row, side, null)
       return hasPartner || isOuter ? undefined : passLate(this.context, this.late, row)
@@ -95,11 +95,7 @@ class StreamJoinOperator {
     if (isOuter && !hasPartner) this.setTimer(time + afterMs + 1, key)
   }
 
-  private visitPartners(
-    row: Row,
-    side: SideName,
-    { from, to }: { readonly from: number; readonly to: number },
-  ): boolean {
+  private visitPartners(row: Row, side: SideName, from: number, to: number): boolean {
     const other = this.sides[side === 'left' ? 'right' : 'left']
     // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
     const oldest = Math.max(from, this.context.watermark() - other.afterMs)

@@ -2,13 +2,13 @@ import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row, type StreamRecord } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
-import { type Expiry, expiringStore, type OnExpired } from './expiry.ts'
+import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
 
 /**
  * Looks up the current value of a key in a table, or with `since` the value before the changes that are being propagated. A derived table has no
- * state of its own: it computes the value.
+ * state of its own: it computes the value. With `at`, it omits what has expired by that event time: in a backlog, the table's watermark can be far behind.
  */
-export type Lookup<K, V> = (key: K, since?: number) => StoreEntry<V>
+export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V>
 
 /** Creates the lookup of a table for a step that reads its state. */
 export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
@@ -20,38 +20,27 @@ export function emitChange(emit: (row: Row) => void, change: Row): void {
   if (change.value !== null || change.old !== null) emit(change)
 }
 
+interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
+  readonly row: Row
+  readonly compute: () => unknown
+  readonly computeOld: () => unknown
+}
+
 /** The results of a user function for both values of a change. */
-export function emitComputed(
-  emit: (row: Row) => void,
-  {
-    row,
-    timestamp = row.timestamp,
-    oldTimestamp = row.oldTimestamp,
-    compute,
-    computeOld,
-  }: {
-    readonly row: Row
-    readonly timestamp?: number
-    readonly oldTimestamp?: number
-    readonly compute: () => unknown
-    readonly computeOld: () => unknown
-  },
-): void {
+export function emitComputed(emit: (row: Row) => void, computed: Computed): void {
+  const { row, timestamp = row.timestamp, oldTimestamp = row.oldTimestamp, compute, computeOld } = computed
   const { value, error } = orNothing(compute)
   const old = new OldValue(() => orNothing(computeOld).value, oldTimestamp)
   const isLost = row.isLost || error !== undefined
-  const change = new Row(
-    row.key,
-    value,
-    { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes },
-    old,
-  )
+  // A deletion must not get the time of the older value that remains on the other side of a join.
+  const time = value === null ? Math.max(timestamp, row.timestamp) : timestamp
+  const source = { timestamp: time, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
   // If the old value has failed, it is unknown what the downstream steps have.
   const hadValue = (): boolean => {
     const before = orNothing(computeOld)
     return before.value !== null || before.error !== undefined
   }
-  if (value !== null || hadValue()) emit(change)
+  if (value !== null || hadValue()) emit(new Row(row.key, value, source, old))
   if (error !== undefined) throw error.cause
 }
 
@@ -76,7 +65,7 @@ export function orNothing<T>(compute: () => T): {
 export function storeTable(store: string, expiry: Expiry | null = null): Create {
   return (context) => {
     const emit = context.output()
-    const values = expiringStore(context, { store, expiry, onExpired: emitDeletion(emit, (value) => value) })
+    const values = expiringStore(context, store, expiry, emitDeletion(emit))
     return (row) => {
       if (row.key === null) return context.count('withoutKey')
       if (row.value === undefined) throw new TypeError('the value is undefined')
@@ -91,16 +80,18 @@ export function storeTable(store: string, expiry: Expiry | null = null): Create 
 }
 
 /** Notifies the steps downstream of a table that an entry has expired. */
-export function emitDeletion(emit: (row: Row) => void, result: (value: unknown) => unknown): OnExpired {
+export function emitDeletion(emit: (row: Row) => void, result = (value: unknown): unknown => value): OnExpired {
   return (key, value, timestamp) => emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, result(value)))
 }
 
-export function readStore<K, V>(store: string): TableReader<K, V> {
+export function readStore<K, V>(store: string, expiry: Expiry | null = null): TableReader<K, V> {
   return (context) => {
     const values = context.store<K, V>(store)
-    return (key, since) => {
+    return (key, since, at) => {
       const before = since === undefined ? undefined : context.changes.before(store, { key, since })
-      return (before as StoreEntry<V> | undefined) ?? values.entry(key)
+      const entry = (before as StoreEntry<V> | undefined) ?? values.entry(key)
+      if (expiry === null || at === undefined || entry.value === undefined || !context.isPlausible(at)) return entry
+      return at < expiresAt(context, expiry, key, entry.timestamp) ? entry : NOTHING
     }
   }
 }
@@ -126,8 +117,8 @@ export function readMapped<K, V, R>(
 ): TableReader<K, R> {
   return (context) => {
     const lookup = read(context)
-    return (key, since) => {
-      const { value, timestamp } = lookup(key, since)
+    return (key, since, at) => {
+      const { value, timestamp } = lookup(key, since, at)
       if (value === undefined) return NOTHING
       const changed = orNothing(() => change(value, new Row(key, value, { timestamp, headers: NO_HEADERS }))).value
       return changed === null ? NOTHING : { value: changed, timestamp }

@@ -227,6 +227,8 @@ export interface StepTiming {
   readonly lateMs: number
   /** How long after its inputs have passed their event time the step may emit results. */
   readonly delayMs: number
+  /** The event time beyond which the clock fires no timer for now. */
+  readonly clockLimit?: (() => number) | undefined
 }
 
 /** The watermark of a step or sink. The fields of `Watermark` are those of its output. */
@@ -283,6 +285,8 @@ export class StepWatermark implements Watermark {
     // This runs for every record, and most steps have one input.
     const only = this.inputs.length === 1 ? this.inputs[0] : undefined
     this.input = only?.isIdle === false ? only : minimum(this.inputs)
+    const limit = this.input.isIdle ? this.timing.clockLimit?.() : undefined
+    if (limit !== undefined && limit < this.input.clock) this.input = { ...this.input, clock: limit }
     assert(this.input.clock <= realTime, 'the idle clock is ahead of real time')
     this.highestInput = Math.max(this.highestInput, this.input.time)
     this.close(this.highestInput - this.timing.lateMs)

@@ -36,6 +36,11 @@ export class Source {
         : new InputWatermark(options)
   }
 
+  /** The watermark while the partition has unread records, and otherwise Infinity. */
+  get backlogTime(): number {
+    return this.partition.hasUnread ? this.watermark.time : Infinity
+  }
+
   /** `unread` has the topics with records that were not processed yet. */
   advance(clock: Clock, unread: readonly string[]): void {
     this.partition.hasUnread = unread.includes(this.node.topic)

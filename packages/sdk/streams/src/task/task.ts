@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { Input, Receive, SinkNode, StepNode } from '../graph/node.ts'
-import { changelogOf, inputsOf, type Part } from '../graph/topology.ts'
+import { changelogOf, hasTtl, inputsOf, type Part } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import {
@@ -368,12 +368,15 @@ function stepWatermarks(
   const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
+  // The clock must not expire a value that the backlog of another input still has to look up.
+  const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
   for (const node of part.nodes) {
     if (node.kind === 'source') continue
     const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
     const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
     const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
-    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs }, reached))
+    const clockLimit = hasTtl(node) ? backlogTime : undefined
+    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
   }
   return steps
 }

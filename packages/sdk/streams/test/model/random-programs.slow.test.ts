@@ -1,5 +1,6 @@
 import { expect, inject, it } from 'vitest'
 import { startCluster } from '../run/workers.ts'
+import { backlogFaults } from './backlogs.ts'
 import { caseOf, faultsOf, timeCase } from './cases.ts'
 import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
@@ -27,6 +28,10 @@ it(`record timestamps, backfills and compatible changes affect no result (MILLRA
 it(`a final result is final and complete, whatever arrives or changes (MILLRACE_SEED=${FIRST})`, () => {
   for (const seed of [39, 109, 209, 339, ...SEEDS])
     expect({ seed, faults: disorderFaults(seed) }).toMatchObject({ faults: [] })
+})
+
+it(`joins, TTLs and timers have the same results in a backlog as live (MILLRACE_SEED=${FIRST})`, () => {
+  for (const seed of [1, 2, 15, ...SEEDS]) expect({ seed, faults: backlogFaults(seed) }).toMatchObject({ faults: [] })
 })
 
 it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, () => {

@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { createTestCluster } from '@millrace/testing'
+import { backlogFaults } from './backlogs.ts'
 import { caseOf, faultsOf, shrunk, timeCase } from './cases.ts'
 import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
@@ -47,6 +48,8 @@ do {
   }
   const disorder = disorderFaults(seed)
   if (disorder.length > 0) report(seed, ', with records out of order:', disorder)
+  const backlog = backlogFaults(seed)
+  if (backlog.length > 0) report(seed, ', with a backlog:', backlog)
   const incomplete = incompleteWindows(seed)
   if (incomplete.length > 0) report(seed, ', atLeastOnce:', incomplete)
   seed++

@@ -27,3 +27,37 @@ it('the clock of a task does not jump when that of the machine is corrected', as
   expect(after - before).toBeLessThan(1_800_000)
   inputs.close()
 })
+
+it('waits for an open transaction long after another one was aborted', async () => {
+  await using cluster = await createTestCluster({
+    topics: { orders: {}, prices: {} },
+    properties: { 'transaction.state.log.num.partitions': '1' },
+  })
+  await cluster.send('orders', [{ value: 'order' }])
+  await using producer = cluster.client.producer({ transactionalId: 'prices' })
+  const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
+  const inputs = new Inputs(cluster.client, partitions, 60_000)
+  const now = performance.now.bind(performance)
+  let skippedMs = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs)
+  const expectToWait = async (): Promise<void> => {
+    for (let turn = 0; turn < 5; turn++) {
+      expect(inputs.heads()).toEqual([])
+      await inputs.wait(100)
+    }
+  }
+  const aborted = producer.transaction(async (open) => {
+    await open.send({ topic: 'prices', value: 'aborted' })
+    await expectToWait()
+    throw new Error('cancelled')
+  })
+  await expect(aborted).rejects.toThrow('cancelled')
+  await expect.poll(() => inputs.heads()).toHaveLength(1)
+  await producer.transaction(async (open) => {
+    await open.send({ topic: 'prices', value: 'committed' })
+    skippedMs = 121_000
+    await expectToWait()
+  })
+  await expect.poll(() => inputs.heads()).toHaveLength(2)
+  inputs.close()
+})

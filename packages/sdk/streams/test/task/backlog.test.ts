@@ -3,6 +3,7 @@ import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import type { Part } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
+import type { StoreChange } from '../../src/task/store.ts'
 import type { TaskOptions } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
 import { START } from '../steps/events.ts'
@@ -10,16 +11,21 @@ import { START } from '../steps/events.ts'
 const MINUTE = 60_000
 const NOW = START + 100 * MINUTE
 
-/** A task with empty state for the sub-topology that writes `out`, and the values that it writes there. */
-function start(app: App, options: Partial<TaskOptions> = {}): { task: Task; out: unknown[] } {
+/** A task for the sub-topology that writes `out`, and the values that it writes there. */
+function start(
+  app: App,
+  options: Partial<TaskOptions> = {},
+  state: readonly StoreChange[] = [],
+): { task: Task; out: unknown[] } {
   const out: unknown[] = []
+  const stored = state.flatMap(({ value, ...entry }) => (value === null ? [] : { ...entry, value }))
   const task = new Task({
     application: 'app',
     part: app.topology().parts.find(({ sinks }) => sinks.some(({ topic }) => topic === 'out')) as Part,
     partition: 0,
     host: {
-      read: () => undefined,
-      timerKeys: () => [],
+      read: (store, key) => stored.find((one) => one.store === store && Buffer.compare(one.key, key) === 0),
+      timerKeys: (store) => stored.filter((one) => one.store === store).map(({ key }) => key),
       global: () => expect.unreachable(),
       send: ({ value }) => void out.push(JSON.parse(Buffer.from(value ?? []).toString())),
       failed: (error) => expect.unreachable(error.message),
@@ -104,4 +110,21 @@ it('a merge does not inherit the watermark of the one that had its number in the
   const { task, out } = start(version('in'), { times: before.commit().times })
   for (const time of [35, 75]) task.process(record('in', time))
   expect(out).toMatchObject([{ start: START + 30 * MINUTE, n: 1 }])
+})
+
+it('asOf forgets a key that was deleted before keep was raised', () => {
+  const version = (keep: number): App => {
+    const app = streams('app')
+    const orders = app.stream('orders', TIMED)
+    orders.asOf('priced', app.table('prices', { value: json() }), { keep }, (_order, price) => price).to('out')
+    return app
+  }
+  const before = start(version(MINUTE)).task
+  before.process(record('prices', 1))
+  before.process({ ...record('prices', 2), value: null })
+  const { task } = start(version(10 * MINUTE), {}, before.commit().changes)
+  task.process(record('prices', 5, { key: 'b' }))
+  expect(task.store('priced').get('a')).toBeDefined()
+  task.process(record('prices', 15, { key: 'b' }))
+  expect(task.store('priced').get('a')).toBeUndefined()
 })

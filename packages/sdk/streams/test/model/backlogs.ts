@@ -1,0 +1,146 @@
+// Programs whose results depend on the order of records, timers and expiry. Each runs live, with outages and as a backfill, and must equal plain code.
+import { json } from '@millrace/client'
+import { collect, type Stream, streams, type Table } from '@millrace/streams'
+import type { Topology } from '../../src/graph/topology.ts'
+import { HOUR, START, without } from './cases.ts'
+import { Random } from './random.ts'
+import { type Arrival, type Disturbance, eventTime, World } from './world.ts'
+
+const MINUTE = 60_000
+
+/** The value of a record is its index. */
+type Ids = Stream<string, number>
+type Sides = Readonly<Record<'left' | 'right', readonly Arrival[]>>
+
+interface Program {
+  /** By topic: the range of minutes by which its records are delayed. Default: none. */
+  readonly delays?: Readonly<Record<keyof Sides, readonly [number, number]>>
+  readonly build: (read: (...topics: string[]) => Ids, version: number) => { to(topic: string): unknown }
+  readonly expected: (sides: Sides) => string[]
+}
+
+const pair = (left: unknown, right: unknown): string => JSON.stringify([left, right])
+
+/** Each left record with the right one that was valid at its time. */
+function validPairs({ left, right }: Sides, ttl = Infinity): string[] {
+  const versions = right.toSorted((a, b) => a.timestamp - b.timestamp)
+  return left.map(({ key, value, timestamp }) => {
+    const found = versions.findLast((one) => one.key === key && one.timestamp <= timestamp)
+    return pair(value, found !== undefined && timestamp <= found.timestamp + ttl ? found.value : null)
+  })
+}
+
+function expiringTable(random: Random, ttl: number): (ids: Ids) => Table<string, number> {
+  return random.pick<(ids: Ids) => Table<string, number>>([
+    (ids) => ids.toTable('latest', { ttl }),
+    (ids) => ids.aggregate('latest', { all: collect<number>() }, { ttl }).map(({ all }) => Math.max(...all)),
+    (ids) => ids.toTable('latest', { ttl }).join('both', ids.toTable('lasting'), {}, (id) => id),
+    (ids) => ids.toTable('lasting').join('both', ids.toTable('latest', { ttl }).map(Number), {}, (id) => id),
+  ])
+}
+
+function maybeRepartitioned(random: Random): (ids: Ids) => Ids {
+  return random.chance(0.3) ? (ids) => ids.repartition('keyed') : (ids) => ids
+}
+
+const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program>> = {
+  'join with a TTL': (random, ttl) => {
+    const table = expiringTable(random, ttl)
+    return {
+      build: (read) => read('left').join('joined', table(read('right')), { kind: 'left' }, pair),
+      expected: (sides) => validPairs(sides, ttl),
+    }
+  },
+  'asOf with a TTL': (random, ttl) => {
+    const [table, keyed] = [expiringTable(random, ttl), maybeRepartitioned(random)]
+    return {
+      build: (read) => keyed(read('left')).asOf('joined', table(read('right')), { kind: 'left', keep: '1d' }, pair),
+      expected: (sides) => validPairs(sides, ttl),
+    }
+  },
+  'asOf with versions out of order': () => ({
+    delays: { left: [8, 10], right: [0, 8] },
+    build: (read) => read('left').asOf('joined', read('right'), { kind: 'left', keep: '1d' }, pair),
+    expected: validPairs,
+  }),
+  'deduplication with timers': (random, ttl) => {
+    const [waitMs, keyed] = [random.int(0, 30) * MINUTE + 15_000, maybeRepartitioned(random)]
+    return {
+      build: (read) =>
+        keyed(read('left', 'right')).process('first', {
+          state: { seen: { format: json<number>(), ttl } },
+          onRecord(id, { state, timers, timestamp }) {
+            if (state.seen.get() !== undefined) return
+            state.seen.set(id)
+            timers.set(`${id}`, timestamp + waitMs)
+          },
+          onTimer: (id, { state }) => [pair(Number(id), state.seen.get())],
+        }),
+      expected: ({ left, right }) => {
+        const firsts: Arrival[] = []
+        for (const one of [...left, ...right].sort((a, b) => a.at - b.at))
+          if (!firsts.some(({ key, at }) => key === one.key && one.at <= at + ttl)) firsts.push(one)
+        return validPairs({ left: firsts.map((one) => ({ ...one, timestamp: one.at + waitMs })), right: firsts }, ttl)
+      },
+    }
+  },
+  'merges that a new version renumbers': () => ({
+    build: (read, version) => {
+      const [all, final] = [collect<number>(), { emit: 'onClose' } as const]
+      const first = version % 2 === 0 ? read('left', 'retired') : read('left')
+      const minutes = first.window({ tumbling: '1m', late: '30m' }).aggregate('minutes', { all }, final)
+      const merged = read('right').merge(minutes.flatMap((result) => result.all))
+      const totals = merged.window({ tumbling: '10m' }).aggregate('totals', { all }, final)
+      return totals.flatMap((result) => result.all.map(String))
+    },
+    expected: ({ left, right }) => [...left, ...right].map(({ value }) => JSON.stringify(value)),
+  }),
+}
+
+function randomArrivals(random: Random, { delays }: Program): Arrival[] {
+  let at = START + HOUR
+  return Array.from({ length: random.int(10, 40) }, (_, value) => {
+    at += random.int(1, random.pick([1, 3, 20])) * MINUTE
+    const topic = random.pick(['left', 'right'] as const)
+    const timestamp = delays === undefined ? at : at - random.int(...delays[topic]) * MINUTE
+    return { at, topic, key: random.pick(['a', 'b', 'u0']), value, timestamp, recordTimestamp: at }
+  })
+}
+
+function topology({ build }: Program, version: number): Topology {
+  const app = streams('backlogs')
+  build((...topics) => app.stream(topics, { value: json<number>(), at: eventTime }) as Ids, version).to('out')
+  return app.topology()
+}
+
+/** How the results for a seed differ from plain code; empty if they do not. */
+export function backlogFaults(seed: number): string[] {
+  const random = new Random(seed + 0.75)
+  const [name, create] = random.pick(Object.entries(PROGRAMS))
+  // Records arrive at whole minutes, so none races with an expiry.
+  const program = create(random, random.int(1, 20) * MINUTE + 30_000)
+  const arrivals = randomArrivals(random, program)
+  const end = (arrivals.at(-1) as Arrival).at
+  const someTimes = (): number[] => arrivals.filter(() => random.chance(0.1)).map(({ at }) => at - 500)
+  const outage = (from: number, to: number): Disturbance => ({ kind: 'crash', worker: 'all', from, to })
+  const slow: Disturbance[] = random.chance(0.5) ? [{ kind: 'slow', worker: 'all', from: START, to: Infinity }] : []
+  const runs = {
+    live: [],
+    outages: [...slow, ...someTimes().map((from) => outage(from, from + random.int(1, HOUR)))],
+    backfill: [...slow, outage(START, end + random.pick([1, 30]) * HOUR)],
+  }
+  const deployments = someTimes().map((at, index) => ({ at, topology: topology(program, index + 1) }))
+  const { left = [], right = [] } = Object.groupBy(arrivals, ({ topic }) => topic)
+  const expected = program.expected({ left, right })
+  return Object.entries(runs).flatMap(([how, disturbances]) => {
+    const times = { from: START, to: end + 36 * HOUR, idleMs: 10_000 }
+    const world = new World({ topology: topology(program, 0), deployments, arrivals, disturbances, random, ...times })
+    const { out, failed } = world.live()
+    const results = out.map(({ value }) => json<string>().decode(value as Uint8Array))
+    return [
+      ...failed,
+      ...without(expected, results).map((one) => `missing ${one}`),
+      ...without(results, expected).map((one) => `unexpected ${one}`),
+    ].map((fault) => `${name}, ${how}: ${fault}`)
+  })
+}
