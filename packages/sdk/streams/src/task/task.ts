@@ -104,14 +104,13 @@ export class Task {
 
   /** Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further records. */
   process(record: ConsumedRecord): void {
-    const { errors } = this
     let hasMoved = this.isNew
     if (this.isNew) {
       this.advance(this.clock.now)
       for (const source of this.sources) source.advance(this.clock, [])
     }
-    errors.call(() => {
-      errors.within(record, () => {
+    this.errors.call(() => {
+      this.errors.within(record, () => {
         for (const source of this.sources)
           if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
       })

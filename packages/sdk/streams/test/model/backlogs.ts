@@ -30,17 +30,24 @@ function validPairs({ left, right }: Sides, ttl = Infinity): string[] {
   })
 }
 
+/** In a join, the table with the TTL is updated first: a change of the other side does not trigger an overdue expiry. */
 function expiringTable(random: Random, ttl: number): (ids: Ids) => Table<string, number> {
   return random.pick<(ids: Ids) => Table<string, number>>([
     (ids) => ids.toTable('latest', { ttl }),
     (ids) => ids.aggregate('latest', { all: collect<number>() }, { ttl }).map(({ all }) => Math.max(...all)),
     (ids) => ids.toTable('latest', { ttl }).join('both', ids.toTable('lasting'), {}, (id) => id),
-    (ids) => ids.toTable('lasting').join('both', ids.toTable('latest', { ttl }).map(Number), {}, (id) => id),
+    (ids) =>
+      ids
+        .toTable('latest', { ttl })
+        .map(Number)
+        .join('both', ids.toTable('lasting'), {}, (id) => id),
   ])
 }
 
-function maybeRepartitioned(random: Random): (ids: Ids) => Ids {
-  return random.chance(0.3) ? (ids) => ids.repartition('keyed') : (ids) => ids
+function maybeRepartitioned(random: Random): (ids: Ids, side?: keyof Sides) => Ids {
+  const choice = random.next()
+  const sides = { left: choice < 0.3, right: choice < 0.05 || choice > 0.7 }
+  return (ids, side = 'left') => (sides[side] ? ids.repartition(`keyed-${side}`) : ids)
 }
 
 const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program>> = {
@@ -54,7 +61,8 @@ const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program
   'asOf with a TTL': (random, ttl) => {
     const [table, keyed] = [expiringTable(random, ttl), maybeRepartitioned(random)]
     return {
-      build: (read) => keyed(read('left')).asOf('joined', table(read('right')), { kind: 'left', keep: '1d' }, pair),
+      build: (read) =>
+        keyed(read('left')).asOf('joined', table(keyed(read('right'), 'right')), { kind: 'left', keep: '1d' }, pair),
       expected: (sides) => validPairs(sides, ttl),
     }
   },
