@@ -74,12 +74,13 @@ function shiftCount(bits: bigint): bigint {
   return bits
 }
 
-/** Computes with the decimal digits, because with doubles 0.3 % 0.1 is almost 0.1. NaN if a double does not hold them all. */
+/** Computes with the decimal digits, because with doubles 0.3 % 0.1 is almost 0.1. NaN if rounding would decide the result. */
 function decimalRemainder(a: number, b: number): number {
   for (let scale = 1; scale <= 1e15; scale *= 10) {
     const [x, y] = [Math.round(a * scale), Math.round(b * scale)]
     if (Math.max(Math.abs(x), Math.abs(y)) >= 1e15) break
     if (x / scale === Number(a.toPrecision(15)) && y / scale === Number(b.toPrecision(15))) return (x % y) / scale
   }
-  return Number.NaN
+  const isPrecise = Number.isInteger(b) ? Math.abs(a) <= Number.MAX_SAFE_INTEGER : Math.abs(a / b) < 1e6
+  return isPrecise ? a % b : Number.NaN
 }

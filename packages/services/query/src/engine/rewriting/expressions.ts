@@ -14,6 +14,7 @@ import {
   chosen,
   compared,
   concatenated,
+  givesJson,
   inList,
   inQuery,
   isRandom,
@@ -86,7 +87,7 @@ export class Expressions {
     if (isArithmetic(sign)) return { sql: calculated(left, sign, right) }
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
-    if (sign === '||') return { sql: concatenated(left, right), isCollated }
+    if (sign === '||') return { sql: concatenated(left, right), isCollated, isConcatenation: true }
     const convert = sign === 'escape' ? asText : asCondition
     return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated, isCondition: sign !== 'escape' }
   }
@@ -195,7 +196,11 @@ export class Expressions {
       const body = branches.map(([start, result]) => `${start} ${convert(result)}`).join(' ')
       return `(case ${isNative ? (subject?.sql ?? '') : ''} ${body} end)`
     }
-    return { sql: write(({ sql }) => sql), text: write(asText) }
+    return {
+      sql: write(({ sql }) => sql),
+      text: write(asText),
+      isJson: givesJson(branches.map(([, result]) => result)),
+    }
   }
 
   /** A column, or the call of a function. */
@@ -229,7 +234,8 @@ export class Expressions {
     if (cursor.takes('over')) clauses += ` over ${cursor.take()}`
     const call = { name, isDistinct, values, rest, clauses }
     const [sql, text] = [chosen(call, (term) => term.sql), chosen(call, asText)]
-    return sql === null || text === null ? { sql: called(call), isCondition: name === 'exists' } : { sql, text }
+    if (sql === null || text === null) return { sql: called(call), isCondition: name === 'exists' }
+    return { sql, text, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
   }
 }
 

@@ -18,6 +18,8 @@ export interface Term {
   readonly isJson?: boolean
   /** It is what `->>` gives. */
   readonly isField?: boolean
+  /** It is what `||` gives. */
+  readonly isConcatenation?: boolean
   /** It is 1, 0 or null. */
   readonly isCondition?: boolean
   /** The expression where text is needed, if SQLite's conversion would change a field. */
@@ -40,14 +42,27 @@ export function sortKeyOf(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
 }
 
-/** `value->'status' = 'new'` would never be true, because the JSON has quotation marks. */
-function checkComparable({ isJson }: Term, { sql, literal }: Term): void {
-  if (isJson !== true || literal?.startsWith("'") !== true) return
+/** Whether it is a string literal that is not JSON. */
+function isPlainText({ literal }: Term): boolean {
+  if (literal?.startsWith("'") !== true) return false
   try {
     JSON.parse(literal.slice(1, -1))
+    return false
   } catch {
-    throw new RefusedExpression(`-> gives JSON, and ${sql} is not JSON. Use ->> to compare a field with text.`)
+    return true
   }
+}
+
+/** Whether a choice among these gives JSON, as `coalesce(value->'tags', '[]')` does. */
+export function givesJson(results: readonly Term[]): boolean {
+  const others = results.filter(({ isJson }) => isJson !== true)
+  return others.length < results.length && others.every((one) => one.literal !== undefined && !isPlainText(one))
+}
+
+/** `value->'status' = 'new'` would never be true, because the JSON has quotation marks. */
+function checkComparable({ isJson }: Term, other: Term): void {
+  if (isJson === true && isPlainText(other))
+    throw new RefusedExpression(`-> gives JSON, and ${other.sql} is not JSON. Use ->> to compare a field with text.`)
 }
 
 export function compared(a: Term, operator: Operator, b: Term): string {
@@ -77,8 +92,10 @@ export function calculated(a: Term, operator: ArithmeticOperator, b: Term): stri
   return `${FUNCTIONS.calculate}(${a.sql}, '${operator}', ${b.sql})`
 }
 
+/** JSON can be joined with text. With anything else, its author may expect the merge of PostgreSQL's `jsonb`. */
 export function concatenated(a: Term, b: Term): string {
-  if (a.isJson === true || b.isJson === true)
+  const hasText = [a, b].some((one) => one.isConcatenation === true || isPlainText(one))
+  if ((a.isJson === true || b.isJson === true) && !hasText)
     throw new RefusedExpression(
       '|| does not join the JSON that -> gives. Use ->> to join text, or json_patch to merge objects.',
     )
@@ -216,13 +233,15 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
   const [first, second] = values
   const plain = values.map(({ sql }) => sql)
+  if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
   if (name === 'min' || name === 'max')
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
   if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
+  // SQLite takes a type that it does not know for a numeric one.
+  if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
   if (READS_TEXT.test(name)) return call(values.map(asText))
-  if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   // These give null for invalid arguments. The text of the arguments is null if one of them is.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
