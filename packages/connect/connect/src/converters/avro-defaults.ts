@@ -7,8 +7,9 @@ import { decodeValue } from './json-values.ts'
 /** Omits a default that the connector's schema cannot hold, such as that of a recursive record. */
 export function withDefault(schema: Schema, json: unknown): Schema {
   if (json === undefined || json === null) return schema
+  const unquoted = typeof json === 'string' && schema.type.startsWith('float') ? Number.parseFloat(json) : json
   try {
-    return Object.freeze({ ...schema, default: defaultValue(schema, json) })
+    return Object.freeze({ ...schema, default: defaultValue(schema, unquoted) })
   } catch (error) {
     if (error instanceof DataError) return schema
     throw error

@@ -60,6 +60,13 @@ describe('AvroConverter', () => {
     expect(json.encode('t', data)).toContain('{"state":null,"count":null,')
   })
 
+  it('keeps the default of a double that is written as text', async () => {
+    const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
+    const id = registered.push('{"type":"record","name":"A","fields":[{"name":"x","type":"double","default":"1.5"}]}')
+    const data = await converter.decode('t', Buffer.concat([Buffer.of(0, 0, 0, 0, id), Buffer.alloc(8)]))
+    expect(data.schema?.fields?.[0]?.schema.default).toBe(1.5)
+  })
+
   it('reads the bytes of an earlier release with bytes.with.length', async () => {
     const config = validConfig(AVRO_CONFIG, { 'schema.registry.url': url, 'bytes.with.length': 'true' })
     const written = Buffer.of(0, 0, 0, 0, registered.push('"bytes"'), 4, 7, 8)

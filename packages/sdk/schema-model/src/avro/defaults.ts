@@ -4,6 +4,7 @@ import type { AvroType, Field as AvroField } from './types.ts'
 
 /** The default of a record uses those of its fields, so a small schema can describe a huge one. */
 const MAX_STEPS = 100_000
+const JAVA_DOUBLE = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?[fd]?$/i
 const END = Buffer.of(0)
 
 /**
@@ -44,7 +45,7 @@ class DefaultWriter {
   defaultOf(field: AvroField): Buffer | null {
     if (field.default === undefined || this.open.has(field)) return null
     this.open.add(field)
-    const bytes = this.bytes(field.type, field.default)
+    const bytes = this.bytes(field.type, declaredDefault(field))
     this.open.delete(field)
     return bytes
   }
@@ -73,6 +74,12 @@ class DefaultWriter {
     }
     return null
   }
+}
+
+/** Avro for Java accepts "0.0" for a field of type `float` or `double`, but not within a union or any other type. */
+function declaredDefault({ type: { type }, default: json }: AvroField): unknown {
+  const isQuoted = (type === 'float' || type === 'double') && typeof json === 'string' && JAVA_DOUBLE.test(json.trim())
+  return isQuoted ? Number.parseFloat(json) : json
 }
 
 function simple(type: AvroType, json: unknown): Buffer | null {

@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { LANGUAGES } from '../languages/language.ts'
 import { ruleTypes } from '../subjects/contract.ts'
 import { parseSubject, plainSubject, subjectFilter } from '../subjects/names.ts'
-import { listed, mainUse, schemaWithId, usesOf } from '../subjects/queries.ts'
+import { isFallback, listed, mainUse, schemaWithId, usesOf } from '../subjects/queries.ts'
 import { refusals } from '../subjects/refusal.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { RegistryState } from '../subjects/state.ts'
@@ -80,7 +80,11 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
     const subject = plainSubject(parameters.text('subject'))
     return permissionsOf(request).readable([schemaWithId(state, parameters.id, subject)], subject)[0]
   }
-  const find = (request: FastifyRequest): Promise<StoredSchema> => requests.known(() => schemaFor(request))
+  const find = async (request: FastifyRequest): Promise<StoredSchema> => {
+    const schema = await requests.known(() => schemaFor(request))
+    const subject = new Parameters(request).text('subject')
+    return isFallback(state, schema, subject) ? requests.latest(() => schemaFor(request)) : schema
+  }
   const findUses = async (request: FastifyRequest): Promise<readonly Version[]> => {
     const parameters = new Parameters(request)
     const wanted = { subject: parameters.text('subject'), deleted: parameters.flag('deleted') }

@@ -71,6 +71,13 @@ export function schemaWithId({ schemas, broken }: RegistryState, id: number, sub
   throw record === undefined ? refusals.noSchema(id) : refusals.brokenSchema(id, record)
 }
 
+/** Whether a registration in another context could change the result of `schemaWithId`, because the subject does not have this schema. */
+export function isFallback(state: RegistryState, schema: StoredSchema, subject: string): boolean {
+  const { context, name } = parseSubject(subject)
+  if (context !== DEFAULT_CONTEXT || name === '' || state.schemas.contextNames.length < 2) return false
+  return usesOf(state, schema, { subject, deleted: true }).length === 0
+}
+
 /** Where a schema is used: in all subjects, or in the one that is named. */
 export function usesOf(
   { schemas }: RegistryState,

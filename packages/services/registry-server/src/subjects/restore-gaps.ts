@@ -35,6 +35,6 @@ export class RestoreGaps {
     if (pending === 0) return { gap: 0, records: [] }
     const value = { ...Object.fromEntries(this.skipped), [context]: this.restores }
     // A topic that was copied from another cluster can have a higher count in its records.
-    return { gap: Math.max(1, pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
+    return { gap: Math.abs(pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
   }
 }

@@ -83,3 +83,19 @@ test('a new field is compatible exactly if a reader can use its default', async 
       expect(compatible, `schema ${JSON.stringify(schema)}`).toBe(read !== null)
     }
 })
+
+test.each([
+  ['double', '0.0', 0],
+  ['float', '-1.5f', -1.5],
+  ['double', '', null],
+  [['null', 'double'], '0.0', null],
+])('a new field of type %j with the default %j is read as in Avro for Java', async (type, text, added) => {
+  await using server = await TestRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const order = { type: 'record', name: 'Order', fields: [] }
+  const old = await encode(registry.avro<object>({ schema: order }), {})
+  const schema = { ...order, fields: [{ name: 'added', type, default: text }] }
+  const { compatible } = await registry.admin.checkCompatibility('orders-value', { schema })
+  const read = await decode(registry.avro<object>({ schema }), old).catch(() => null)
+  expect([compatible, read]).toEqual(added === null ? [false, null] : [true, { added }])
+})

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { MemoryTopic } from '../../src/topic/memory-log.ts'
+import type { LoggedRecord, OpenRegistryLog } from '../../src/topic/registry-log.ts'
 import { record, TestRegistry } from './registry.ts'
 
 test('each context has subjects and ids of its own', async () => {
@@ -124,4 +126,20 @@ test('the context that has the subject wins over another schema with its id in t
   await registry.register('users', '"string"')
   expect(await registry.call('GET /schemas/ids/1?subject=orders')).toMatchObject({ schema: '"long"' })
   expect(await registry.call('GET /schemas/ids/1?subject=other')).toMatchObject({ schema: '"string"' })
+})
+
+test('a lagging instance catches up before it returns the schema of another subject', async () => {
+  await using writer = await TestRegistry.start()
+  await writer.register('users', '"string"')
+  await writer.register('flags', '"boolean"')
+  await writer.register(':.eu:orders', '"int"')
+  const open: OpenRegistryLog = async (apply, broken) => {
+    const unread: LoggedRecord[] = []
+    const log = await writer.topic.open((one) => void unread.push(one), broken)
+    return Object.assign(log, { current: async () => unread.splice(0).forEach((one) => apply(one)) })
+  }
+  await using lagging = await TestRegistry.start(Object.assign(new MemoryTopic(), { open }))
+  await lagging.call('GET /subjects')
+  await writer.register(':.eu:orders', '"long"')
+  expect(await lagging.call('GET /schemas/ids/2?subject=orders')).toMatchObject({ schema: '"long"' })
 })

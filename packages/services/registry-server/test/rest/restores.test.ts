@@ -28,3 +28,14 @@ test.each([1, 2])('each context skips the IDs that %d restores may have lost, an
   await using restarted = await startAfter(restores, lost.topic)
   expect(await restarted.register('c', record('C', 'x'))).toBe(5_000_002 + gap)
 })
+
+test('a topic from a cluster that was restored twice repeats no ID when its new cluster is restored', async () => {
+  const nextId = async (restores: number): Promise<unknown> => {
+    const topic = new MemoryTopic()
+    await using source = await startAfter(2, topic)
+    await source.register('a', record('A', 'x'))
+    await using target = await startAfter(restores, topic)
+    return await target.register('b', record('B', 'x'))
+  }
+  expect(await nextId(1)).not.toBe(await nextId(0))
+})
