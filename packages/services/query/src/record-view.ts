@@ -32,7 +32,8 @@ export class RecordView {
   text(part: RecordPart): string | null {
     const { value, form, source } = this.read(part)
     if (form === 'bytes') return hexText(value as Uint8Array)
-    if (value === null || typeof value === 'string') return value
+    if (value === null) return form === 'none' ? null : 'null'
+    if (typeof value === 'string') return value
     if (source !== null) return source
     if (value instanceof Decimal || value instanceof Instant) return value.text
     return this.written(part, valueText)

@@ -70,6 +70,7 @@ describe('a condition', () => {
 
   it('finds deletions and text', () => {
     expect(matches('value is null', { value: null })).toBe(true)
+    expect(matches('value is null', { value: Buffer.from('null') })).toBe(false)
     expect(matches("value = 'tea'", { value: Buffer.from('tea') })).toBe(true)
     expect(matches("value.status = 'new'", { value: Buffer.from('{"status":') })).toBe(false)
   })
