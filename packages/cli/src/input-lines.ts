@@ -1,5 +1,7 @@
 const NEWLINE = 0x0a
 const RETURN = 0x0d
+const TAB = 0x09
+const SPACE = 0x20
 const CHUNK_BYTES = 64 * 1024
 /** Larger than any request that a broker accepts. */
 const MAX_LINE_BYTES = 100 * 1024 * 1024
@@ -35,9 +37,13 @@ export async function* inputLines(
   }
   if (open.bytes === 0) return
   const last = open.end(Buffer.alloc(0))
-  if (first > 1 || keepsReturns || last === null || last.includes(0) || !last.includes(RETURN))
+  if (first > 1 || keepsReturns || last === null || !last.includes(RETURN) || last.some(isBinary))
     yield { first, lines: [last] }
   else yield* inputLines(withNewlines(last))
+}
+
+function isBinary(byte: number): boolean {
+  return byte < SPACE && byte !== TAB && byte !== RETURN
 }
 
 function* withNewlines(text: Buffer): Generator<Buffer> {

@@ -46,6 +46,14 @@ describe('millrace changes', () => {
     expect(stdout).toContain('create topic orders')
   })
 
+  it('suggests the user whose name was misspelled', async () => {
+    await using client = createClient({ ...cluster.connection, clientId: '__admin_client' })
+    const [change] = jsonLines(await changes('--json'))
+    await client.producer().send({ topic: '__changes', value: JSON.stringify({ ...change, user: 'carol' }) })
+    expect((await changes('--user', 'caroll')).stderr).toContain('Did you mean --user carol?')
+    expect((await changes('--user', 'User:carol')).stderr).not.toContain('Did you mean')
+  })
+
   it('refuses a time that it does not understand', async () => {
     const { code, stderr } = await changes('--since', 'yesterday')
     expect(code).toBe(2)

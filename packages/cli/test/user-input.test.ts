@@ -34,7 +34,7 @@ describe('durations and sizes', () => {
     ['retention.ms', '6M', 'minutes or months'],
     ['retention.ms', '1M 2d', 'minutes or months'],
     ['retention.bytes', '1G', '1GB or 1GiB'],
-    ['retention.bytes', '100Mb', 'bits or bytes'],
+    ['leader.replication.throttled.rate', '100Mb', 'bits or bytes'],
   ])('%s=%s is refused by the command and by the admin API', async (key, value, problem) => {
     const { admin } = cluster.client
     expect(await millrace('topic alter t --config', `${key}=${value}`)).toMatchObject({
@@ -63,6 +63,11 @@ it.each([
   ['topic alter t --config retention.ms=1 --delete-config retention.ms', 'in both'],
   ['group alter g --delete-config share.auto.ofset.reset', 'Did you mean share.auto.offset.reset?'],
   ['topic create many -p 1.000', 'integer'],
+  ['quota set producer_byte_rate=500.000 --user a', 'not a valid limit'],
+  ['quota set producer_byte_rate=100Mb --user a', 'not a valid limit'],
+  ['quota set controller_mutation_rate=1.000 --user a', 'not a valid limit'],
+  ['cluster balance --throttle 100Mb', 'bits or bytes'],
+  ['acl add --topic t --deny read --user=', 'The user is missing'],
   ['topic create many -p 10001', 'within the limit'],
   ['dead-letters list t --cause typo', 'with the cause "typo"'],
   ['dead-letters show t --at 0:9', 'at 0:9'],
@@ -144,6 +149,47 @@ it.each([
 it('produce splits input without LF at CR', async () => {
   await run(['produce', 'lines', ...connectTo(cluster)], input(['a\rb\r']))
   expect(await cluster.records('lines')).toMatchObject([{ value: 'a' }, { value: 'b' }])
+})
+
+it('produce does not split a binary record at CR', async () => {
+  await cluster.client.admin.createTopic({ name: 'binary', partitions: 1 })
+  await run(['produce', 'binary', ...connectTo(cluster)], input(['\b\r\u0010\u0001']))
+  expect(await cluster.records('binary')).toMatchObject([{ value: '\b\r\u0010\u0001' }])
+})
+
+it('a size that is not a rate cannot mean bits', async () => {
+  const { stdout } = await run(['config', 'explain', '--override', 'log.retention.bytes=10Gb'])
+  expect(stdout).toContain('log.retention.bytes=10000000000')
+})
+
+it.each(['config', 'alter --config share.auto.offset.reset=earliest'])(
+  'group %s warns of an unknown group',
+  async (line) => {
+    await millrace('group reset-offsets billing --topic t --to-earliest')
+    expect(await millrace(`group ${line} billing`)).toMatchObject({ code: 0, stderr: '' })
+    expect(await millrace(`group ${line} biling`)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('no group biling'),
+    })
+  },
+)
+
+it('topic reassign needs only the permission to alter the cluster', async () => {
+  const properties = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  }
+  await using own = await createTestCluster({ nodes: 1, secured: false, properties })
+  const command = (line: string): Promise<Ended> => run([...line.split(' '), ...connectTo(own)])
+  await command('topic create private')
+  await command('acl add --topic private --user ann --allow read')
+  await expect.poll(async () => (await command('topic describe private')).code).toBe(1)
+  expect(await command('topic reassign private --partition 0=1')).toEqual({
+    code: 0,
+    stdout: 'Moving private-0 to 1.\n',
+    stderr: '',
+  })
+  expect((await command('topic reassign private --partition 9=1')).code).toBe(1)
 })
 
 it('a path can begin with ~', async () => {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { parseSize } from '../byte-sizes.ts'
+import { parseRate } from '../byte-sizes.ts'
 import { unsigned, withCluster } from './options.ts'
 
 export function addCluster(program: Command): void {
@@ -26,7 +26,7 @@ export function addCluster(program: Command): void {
 function withMoves(command: Command): Command {
   return command
     .option('--dry-run', 'show the plan without executing it')
-    .option('--throttle <size>', 'replication throttle per broker, in bytes per second, such as 50MB', parseSize)
+    .option('--throttle <size>', 'replication throttle per broker, in bytes per second, such as 50MB', parseRate)
     .option('--cancel', 'cancel the reassignments in progress')
 }
 

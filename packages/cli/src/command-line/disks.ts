@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { parseSize } from '../byte-sizes.ts'
+import { parseRate } from '../byte-sizes.ts'
 import { unsigned, withCluster } from './options.ts'
 
 export function addDisk(program: Command): void {
@@ -32,7 +32,7 @@ export function addDisk(program: Command): void {
     .description('place new replicas in a log directory again')
     .action(async (broker, path, options) => (await load()).setCordon(broker, path, { ...options, cordoned: false }))
   onBroker('throttle')
-    .argument('<size>', 'bytes per second, such as 50MB, or off', (text) => (text === 'off' ? text : parseSize(text)))
+    .argument('<size>', 'bytes per second, such as 50MB, or off', (text) => (text === 'off' ? text : parseRate(text)))
     .description('limit the rate at which a broker copies replicas between its log directories')
     .action(async (broker, rate, options) => (await load()).setThrottle(broker, rate, options))
 }

@@ -92,7 +92,8 @@ function aclText({ permission, operation, patternType, resourceType, resourceNam
 
 function aclsOf(options: AclOptions): readonly Acl[] {
   const { user, host = '*' } = options
-  if (user === undefined) throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for all users.")
+  if (user === undefined || user === '')
+    throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for all users.")
   const acls = options.for === undefined ? listedAcls(options) : applicationAcls(options.for, user, options)
   return acls.map((acl) => ({ ...acl, principal: principalOf(user), host }))
 }

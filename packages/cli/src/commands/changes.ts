@@ -1,9 +1,18 @@
-import { CHANGES_TOPIC, countOf, durationIn, ErrorCode, localText, MillraceError, timeIn } from '@millrace/base'
+import {
+  CHANGES_TOPIC,
+  countOf,
+  durationIn,
+  ErrorCode,
+  localText,
+  MillraceError,
+  nearestName,
+  timeIn,
+} from '@millrace/base'
 import { KafkaError, type StartPosition } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { note, printError, printJson, printTable } from '../output.ts'
+import { note, printError, printJson, printTable, shown } from '../output.ts'
 import { requireTopic } from '../partition-edges.ts'
 
 interface ChangesOptions extends ClusterOptions {
@@ -27,9 +36,17 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     if (options.json === true) for (const change of found) printJson(change)
     else if (found.length === 0) printError('No matching changes were found.\n')
     else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(rowsOf))
+    if (options.user !== undefined) suggestUser(options.user.replace(/^User:/, ''), records)
   }).catch((error: unknown) => {
     throw error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? noTopic(error) : error
   })
+}
+
+/** A cluster has no list of the users of certificates and tokens, so a name without changes is not an error. */
+function suggestUser(name: string, records: readonly ChangeRecord[]): void {
+  const users = new Set(records.flatMap(({ user }) => user ?? []))
+  const nearest = users.has(name) ? null : nearestName(name, users)
+  if (nearest !== null) note(`Did you mean --user ${shown(nearest)}?`)
 }
 
 function noTopic(cause: KafkaError): MillraceError {

@@ -1,7 +1,10 @@
+import type { Admin } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printJson, printTable, shown } from '../output.ts'
+import { note, print, printJson, printTable, shown } from '../output.ts'
 import { parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
+
+const LOOKUP_TIMEOUT_MS = 3_000
 
 /** Shows all settings of a group, which need not exist. */
 export async function showGroupConfig(name: string, options: ClusterOptions): Promise<void> {
@@ -15,6 +18,7 @@ export async function showGroupConfig(name: string, options: ClusterOptions): Pr
         ['SETTING', 'VALUE', 'SOURCE'],
         settings.map(({ name: key, value, source }) => [key, value === null || value === '' ? '-' : value, source]),
       )
+    await warnIfUnknown(admin, name)
   })
 }
 
@@ -28,5 +32,15 @@ export async function alterGroup(name: string, options: ClusterOptions & Setting
     await admin.configs.alter([{ type: 'group', name, changes }])
     if (options.json === true) printJson({ group: name, configs: changes })
     else print(`Changed group ${shown(name)}.\n${preview}`)
+    await warnIfUnknown(admin, name)
   })
+}
+
+/** Settings need neither the coordinator of the group nor the permission to describe it, so a failed lookup is not an error. */
+async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
+  const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])
+  if (group?.state === 'Dead')
+    note(
+      `There is no group ${shown(name)} yet. The settings apply when it starts. List the groups: millrace group list.`,
+    )
 }

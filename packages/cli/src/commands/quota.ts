@@ -1,6 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { Admin, ClientQuotas, QuotaEntity } from '@millrace/client'
-import { parseSize } from '../byte-sizes.ts'
+import { parseRate } from '../byte-sizes.ts'
+import { positive } from '../command-line/options.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, shown } from '../output.ts'
@@ -53,8 +54,7 @@ export async function setQuotas(limits: readonly string[], options: EntityOption
 function limitOf(name: string, text: string): number {
   checkName(name)
   try {
-    const limit = BYTE_RATES.has(name) ? parseSize(text) : Number(text)
-    if (limit > 0) return limit
+    return BYTE_RATES.has(name) ? parseRate(text) : positive(text)
   } catch {
     // The message below names the quota.
   }

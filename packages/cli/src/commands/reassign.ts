@@ -26,7 +26,7 @@ export async function reassign(topic: string | undefined, options: ReassignOptio
   await withClient(options, async (client) => {
     if (topic === undefined) return printReassignments(await client.admin.reassignments(), options)
     if (asked === 0) {
-      await currentReplicas(client, topic, named.map(unsigned))
+      await currentReplicas(client, topic, named.map(unsigned)).catch(ignoreDenial)
       return printReassignments(await client.admin.reassignments(topic), options)
     }
     const moves = await (cancel ? cancellations : wanted)(client, topic, options)
@@ -72,6 +72,12 @@ async function currentReplicas(
   return partitions.map(({ replicas }) => replicas)
 }
 
+/** Reassignments need no permission to describe their topics. */
+function ignoreDenial(error: unknown): readonly never[] {
+  if (error instanceof KafkaError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
+  throw error
+}
+
 /** Brokers before Kafka 4.0 do not list stopped brokers, so one that has replicas counts as registered. */
 async function requireBrokers({ admin }: Client, ids: readonly number[], replicas: readonly number[]): Promise<void> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })
@@ -97,7 +103,7 @@ async function move(
         client,
         topic,
         own.map(({ partition }) => partition),
-      ),
+      ).catch(ignoreDenial),
     )
   const moves = [...plan].flatMap(([topic, own]) => own.map((one) => ({ topic, ...one })))
   const targets = moves.flatMap(({ replicas: to, ...one }) => (to === null ? [] : [{ ...one, to }]))
@@ -121,7 +127,8 @@ async function move(
   for (const one of moves) {
     const name = `${one.topic}-${one.partition}`
     const from = before.get(one.topic)?.[one.partition]?.join(', ')
-    const to = one.replicas === null ? 'back' : `to ${one.replicas.join(', ')}. It was on ${from}`
+    const origin = from === undefined ? '' : `. It was on ${from}`
+    const to = one.replicas === null ? 'back' : `to ${one.replicas.join(', ')}${origin}`
     if (options.json === true) printJson({ ...one, arrived: options.wait === true && !failed.has(name) })
     else if (!failed.has(name)) print(`${options.wait === true ? 'Moved' : 'Moving'} ${name} ${to}.\n`)
   }

@@ -32,7 +32,7 @@ export class LineDecoder {
       const unit = this.unit(bytes, end)
       if (unit !== NEWLINE && unit !== RETURN) continue
       const content = bytes.subarray(from, end)
-      const encoding = this.utf16 ?? (isUtf8(content) ? null : 'windows-1252')
+      const encoding = this.utf16 ?? (isUtf8(content) || isDamagedUtf8(content) ? null : 'windows-1252')
       return {
         text: encoding === null ? content.toString().replace(/^\uFEFF/, '') : decodeText(content, encoding),
         next: this.afterLineEnd(bytes, end + this.unitBytes),
@@ -52,4 +52,10 @@ export class LineDecoder {
     if (this.utf16 === null) return bytes[at] as number
     return this.utf16 === 'utf-16le' ? bytes.readUInt16LE(at) : bytes.readUInt16BE(at)
   }
+}
+
+/** Loggers cut long lines, also within a character. In Windows-1252, few bytes beyond ASCII happen to be valid UTF-8. */
+function isDamagedUtf8(line: Buffer): boolean {
+  const beyondAscii = line.toString().replaceAll(/\p{ASCII}+/gu, '')
+  return beyondAscii.replaceAll('\uFFFD', '').length > beyondAscii.length / 2
 }

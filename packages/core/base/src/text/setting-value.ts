@@ -27,8 +27,9 @@ export function settingValue(key: string, text: string): string | InvalidQuantit
     if (Number.isSafeInteger(value)) return String(value)
     return { problem: `is not a whole number of ${unit ?? 'bytes'}`, fix: 'Use a larger or a smaller value.' }
   }
+  const isRate = BYTE_RATE.test(key)
   if (unit === undefined)
-    return BYTES.test(key) || BYTE_RATE.test(key) ? (sizeAmbiguity(text) ?? whole(sizeIn(text))) : text
+    return BYTES.test(key) || isRate ? (sizeAmbiguity(text, { isRate }) ?? whole(sizeIn(text))) : text
   if (mayMeanMonths(text))
     return { problem: 'could mean minutes or months', fix: 'Write minutes as in 6min, and months in days, as in 180d.' }
   return whole(durationIn(text) / (TIMES[unit] as number))

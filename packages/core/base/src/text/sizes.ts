@@ -30,10 +30,13 @@ const SIZES: Readonly<Record<string, number>> = {
   tib: 2 ** 40,
 }
 
-/** Why the unit of a size such as `1G` or `100Mb` could mean two things; null if it cannot. */
-export function sizeAmbiguity(text: string): { readonly problem: string; readonly fix: string } | null {
+/** Why the unit of a size such as `1G`, or of a rate such as `100Mb`, could mean two things; null if it cannot. */
+export function sizeAmbiguity(
+  text: string,
+  { isRate = false } = {},
+): { readonly problem: string; readonly fix: string } | null {
   const [, count, unit] = /^([\d.]+)\s*([kmgt]|[KMGT]b?)$/.exec(text.trim()) ?? []
-  if (unit === undefined) return null
+  if (unit === undefined || (unit.endsWith('b') && !isRate)) return null
   const start = `${count}${unit.charAt(0).toUpperCase()}`
   return {
     problem: `could mean ${unit.endsWith('b') ? 'bits or bytes' : 'powers of 1000 or of 1024'}`,
@@ -42,8 +45,9 @@ export function sizeAmbiguity(text: string): { readonly problem: string; readonl
 }
 
 /** Reads a size such as `50MB`, `50 MiB` or `50000000`. Returns NaN for other or ambiguous text. */
-export function sizeIn(text: string): number {
-  if (sizeAmbiguity(text) !== null) return Number.NaN
+export function sizeIn(text: string, { isRate = false } = {}): number {
+  // In many countries, 500.000 is half a million.
+  if (sizeAmbiguity(text, { isRate }) !== null || /^\d{1,3}\.\d{3}\s*b?$/i.test(text.trim())) return Number.NaN
   const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim()) ?? []
   return number === '' ? Number.NaN : Math.floor(Number(number) * (SIZES[unit.toLowerCase()] ?? Number.NaN))
 }

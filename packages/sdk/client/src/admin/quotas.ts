@@ -136,7 +136,7 @@ const filterKind = objectOf<QuotaFilter>('a filter', {
 })
 const size: argument.Kind = {
   expected: 'a size',
-  fits: (value) => typeof value === 'string' && /b$/i.test(value) && sizeIn(value) >= 0,
+  fits: (value) => typeof value === 'string' && /b$/i.test(value) && sizeIn(value, { isRate: true }) >= 0,
 }
 const change = objectOf<QuotaChange>('an object with entity and quotas', {
   entity: objectOf<QuotaEntity>('an object such as { user }', {
