@@ -14,6 +14,8 @@ export interface Chunk {
   /** The columns that identify a row in change events. */
   readonly identity: readonly string[]
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
+  /** The last key that was read, if `rows` can omit rows that failed to convert. */
+  readonly lastKey?: RowKey
   /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
   readonly until: RowKey
   /** Describes the sort columns. If the request had a different order, the table starts over with this chunk. */
@@ -299,11 +301,11 @@ export class IncrementalSnapshot {
 
   private close({ chunk, rows }: Window): ClosedWindow {
     const before = { ...this.state, until: chunk.until }
-    const last = chunk.rows.at(-1)
+    const last = chunk.lastKey ?? chunk.rows.at(-1)?.key
     if (chunk.isLast || last === undefined) this.skip()
     else {
       this.window = null
-      this.state = { ...before, after: last.key }
+      this.state = { ...before, after: last }
     }
     const { path, events } = chunk
     const fields = fieldsOf(before)

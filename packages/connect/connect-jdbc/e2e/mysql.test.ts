@@ -57,6 +57,21 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     expect(await run.take(1)).toMatchObject([{ value: { value: { id: 2 } } }])
   })
 
+  it('reads only committed rows from a server whose default is READ UNCOMMITTED', async () => {
+    await place.ask('CREATE TABLE dirty (id INTEGER PRIMARY KEY, amount INTEGER)')
+    await place.ask('INSERT INTO dirty VALUES (1, 10)')
+    await place.ask('SET GLOBAL TRANSACTION ISOLATION LEVEL READ UNCOMMITTED')
+    const writer = new Session(parseConnectionUrl(place.url))
+    onTestFinished(async () => {
+      await writer.close()
+      await place.ask('SET GLOBAL TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+    })
+    await (await writer.open()).execute('BEGIN; UPDATE dirty SET amount = 99')
+    const config = { 'connection.url': place.url, mode: 'bulk', 'topic.prefix': 'shop-', 'table.whitelist': 'dirty' }
+    await using run = await runSource(jdbcSource, config)
+    expect(await run.take(1)).toMatchObject([{ value: { value: { id: 1, amount: 10 } } }])
+  })
+
   it('stores and reads its own types exactly', async () => {
     await place.ask(`CREATE TABLE types (id INTEGER PRIMARY KEY, data VARBINARY(20), doc JSON, amount DECIMAL(20,4), tiny TINYINT UNSIGNED,
       bits BIT(10), kind ENUM('a', 'b'), at TIMESTAMP(6) NULL, clock TIME(3), word VARCHAR(20) CHARACTER SET latin1)`)

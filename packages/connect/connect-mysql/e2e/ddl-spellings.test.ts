@@ -35,6 +35,45 @@ describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
     expect(row).toEqual({ id: 1, a: 'é' })
   })
 
+  /** The connector reads the statements only after the last one. */
+  async function lateRow(create: string, ...statements: readonly string[]) {
+    await database.run('SET GLOBAL binlog_row_metadata = DEFAULT')
+    await database.empty('shop')
+    await database.run('USE shop', create, 'INSERT INTO t (id) VALUES (-1)')
+    await using first = await database.source('shop')
+    await first.take(1)
+    await database.run('INSERT INTO shop.t (id) VALUES (0)')
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    await database.run('USE shop', ...statements)
+    await using run = await database.source('shop', {}, { offsets: first.offsets })
+    return rowsOf(await run.take(1))[0]
+  }
+
+  it.each([
+    ['latin1', 'utf8mb4'],
+    ['utf8mb4', 'latin1'],
+  ])('reads new and modified columns as %s until their table is converted to %s', async (before, after) => {
+    const row = await lateRow(
+      `CREATE TABLE t (id int PRIMARY KEY, a varchar(10)) CHARSET ${before}`,
+      'ALTER TABLE t MODIFY a varchar(20), ADD b varchar(20)',
+      "INSERT INTO t VALUES (1, 'é', 'ü')",
+      `ALTER TABLE t CONVERT TO CHARACTER SET ${after}`,
+    )
+    expect(row).toEqual({ id: 1, a: 'é', b: 'ü' })
+  })
+
+  it('reads the literals of a session with NO_BACKSLASH_ESCAPES', async () => {
+    const { row, defaults } = await firstChange(
+      "SET sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'",
+      String.raw`CREATE TABLE "t" (id int PRIMARY KEY, "a" enum('App\User'), b varchar(9) DEFAULT 'C:\')`,
+      'INSERT INTO t (id, a) VALUES (1, 1)',
+    )
+    expect(row).toEqual({ id: 1, a: 'App\\User', b: 'C:\\' })
+    expect(defaults).toEqual([undefined, undefined, 'C:\\'])
+  })
+
   it("follows a table that an unqualified RENAME moves into the session's database", async () => {
     const { row } = await firstChange(
       'CREATE DATABASE staging',

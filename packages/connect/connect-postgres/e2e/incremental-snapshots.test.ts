@@ -349,3 +349,17 @@ it.skipIf(!HAS_SERVERS)('a signal orders the columns and rows that the publicati
   await database.sql.query('ALTER PUBLICATION dbz_publication SET TABLE signals, orders (id, note) WHERE (id = 2)')
   expect(await rows()).toEqual([{ id: 2, note: 'b' }])
 })
+
+it.skipIf(!HAS_SERVERS)('errors.tolerance skips and counts only the rows that cannot be converted', async () => {
+  // The whole second chunk is skipped.
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, amount numeric(10, 2));
+     INSERT INTO items SELECT n, CASE WHEN n IN (1, 21) THEN 1.0 ELSE 'NaN' END FROM generate_series(1, 21) AS n`,
+  )
+  await using run = await database.read({ ...SETTINGS, 'errors.tolerance': 'all' })
+  await reading(run)
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.items'] })
+  expect((await take(run, 2)).map((record) => changeOf(record)[1]?.['id'])).toEqual([1, 21])
+  expect(run.rejected).toHaveLength(19)
+})

@@ -37,3 +37,17 @@ it.skipIf(!HAS_SERVERS)('a snapshot takes longer than the limits that the databa
   await sql.query('INSERT INTO second VALUES (7)')
   expect(idsOf(await run.take(1))).toEqual([7])
 })
+
+it.skipIf(!HAS_SERVERS)('column defaults do not depend on how the database quotes expressions', async () => {
+  await using database = await createDatabase(
+    server,
+    String.raw`CREATE TABLE items (id serial PRIMARY KEY, kind text DEFAULT 'App\User'); INSERT INTO items DEFAULT VALUES`,
+  )
+  const { sql, read } = database
+  for (const setting of ['standard_conforming_strings = off', 'quote_all_identifiers = on'])
+    await sql.query(`ALTER DATABASE ${database.properties['database.dbname']} SET ${setting}`)
+  await using run = await read()
+  const [record] = await run.take(1)
+  const fields = record?.value.schema?.fields?.find(({ name }) => name === 'after')?.schema.fields
+  expect(fields?.map(({ schema }) => schema.default)).toEqual([0, 'App\\User'])
+})

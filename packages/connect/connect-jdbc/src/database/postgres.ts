@@ -53,7 +53,7 @@ const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64, o
 
 /** Dates and numbers must arrive as the database writes them, whatever its settings are. */
 const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'iso_8601'; SET bytea_output = 'hex'; SET standard_conforming_strings = on;
-  SET extra_float_digits = 3`
+  SET extra_float_digits = 3; SET quote_all_identifiers = off`
 
 /** Timeouts meant for other applications would abort a long query on every retry. Older versions do not have all of them. */
 const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings

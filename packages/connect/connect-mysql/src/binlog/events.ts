@@ -3,7 +3,7 @@ import { ByteReader } from './byte-reader.ts'
 import type { Charsets } from './charsets.ts'
 import { inflated } from './compression.ts'
 import { type RowsEvent, readRowsEvent } from './rows.ts'
-import { statementText } from './statement-text.ts'
+import { hasLiteralBackslashes, statementText } from './statement-text.ts'
 import { readTableMap, type TableMap } from './table-map.ts'
 
 /** The common header of all events. */
@@ -33,7 +33,13 @@ export type EventData =
     }
   | { readonly kind: 'begin'; readonly thread: number | null }
   | { readonly kind: 'commit' }
-  | { readonly kind: 'query'; readonly thread: number; readonly database: string; readonly sql: string }
+  | {
+      readonly kind: 'query'
+      readonly thread: number
+      readonly database: string
+      readonly sql: string
+      readonly hasLiteralBackslashes?: true
+    }
   /** The statement that produced the next rows, if the server logs it. */
   | { readonly kind: 'statement'; readonly sql: string }
   /** The table map for the next rows. `description` stays the same until the table changes, and `read` parses it. */
@@ -183,7 +189,7 @@ function readQuery(
   const sql = statementText(isCompressed ? inflated(reader) : reader.slice(reader.left), status, charsets)
   if (sql === 'BEGIN') return { kind: 'begin', thread }
   if (sql === 'COMMIT') return { kind: 'commit' }
-  return { kind: 'query', thread, database, sql }
+  return { kind: 'query', thread, database, sql, ...(hasLiteralBackslashes(status) && { hasLiteralBackslashes: true }) }
 }
 
 function readGtid(reader: ByteReader, hasNumber: boolean): EventData {

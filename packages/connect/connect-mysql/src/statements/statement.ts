@@ -39,10 +39,11 @@ export interface Dialect {
 
 /** The statement of an event, with names as the server stores them; null if it changes no table. */
 export function statementIn(
-  { sql, database }: { readonly sql: string; readonly database: string },
+  query: { readonly sql: string; readonly database: string; readonly hasLiteralBackslashes?: true },
   { runsComment, hasLowercaseNames }: Dialect,
 ): Statement | null {
-  const statement = readStatement(sql, database, runsComment)
+  const sql = query.hasLiteralBackslashes ? query.sql.replaceAll('\\', '\\\\') : query.sql
+  const statement = readStatement(sql, query.database, runsComment)
   return statement !== null && hasLowercaseNames === true ? withLowercaseNames(statement) : statement
 }
 

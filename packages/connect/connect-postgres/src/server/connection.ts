@@ -13,6 +13,8 @@ const SESSION = [
   "SET TimeZone = 'UTC'",
   "SET bytea_output = 'hex'",
   'SET extra_float_digits = 1',
+  'SET standard_conforming_strings = on',
+  'SET quote_all_identifiers = off',
   "SET lc_monetary = 'C'",
   // With many partitions the planner overestimates the search for tables, and would JIT-compile it each time.
   'SET jit = off',

@@ -129,8 +129,8 @@ export class PostgresChunks implements ChunkSource {
     if (until === null) return null
     const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
     const names = table.columns.map(({ name }) => name)
-    const { rows, isLast } = await this.rowsOf(sql, query.rows(names, until, size), { open, keys: order.length, size })
-    return rows.length === 0 ? null : { path: table.path, events, identity, rows, until, isLast, mayLack }
+    const page = await this.rowsOf(sql, query.rows(names, until, size), { open, keys: order.length, size })
+    return page && { ...page, path: table.path, events, identity, until, mayLack }
   }
 
   /** Locks the table that currently has a name. While it is unchanged, its records share their schemas. */
@@ -167,12 +167,12 @@ export class PostgresChunks implements ChunkSource {
     return { published, shape }
   }
 
-  /** Reads as many rows as fit the task's memory limit, but at least one. */
+  /** Reads as many rows as fit the task's memory limit, but at least one. Null if there are none. */
   private async rowsOf(
     sql: Client,
     statement: string,
     { open, keys, size }: { readonly open: OpenTable; readonly keys: number; readonly size: number },
-  ): Promise<Pick<Chunk, 'rows' | 'isLast'>> {
+  ): Promise<Pick<Chunk, 'rows' | 'lastKey' | 'isLast'> | null> {
     const rows: { key: RowKey; row: Chunk['rows'][number]['row'] }[] = []
     const values = new RowReader(open.table, open.events, '')
     const keyReader = textReader(keys)
@@ -180,6 +180,8 @@ export class PostgresChunks implements ChunkSource {
     sql.query(copy)
     let room = this.parts.context.bufferBytes / 8
     let isCut = false
+    const errors: unknown[] = []
+    const readKeys: RowKey[] = []
     for (let chunks = await copy.next(WAIT_MS); chunks !== null; chunks = await copy.next(WAIT_MS))
       for (const { bytes, start, ends } of chunks) {
         let from = start
@@ -187,13 +189,23 @@ export class PostgresChunks implements ChunkSource {
           isCut ||= room < 0
           if (!isCut) {
             const key = Object.values(keyReader.copied(bytes, from, end)) as string[]
-            rows.push({ key, row: values.copied(bytes, afterTabs(bytes, from, keys), end) })
+            readKeys.push(key)
+            try {
+              rows.push({ key, row: values.copied(bytes, afterTabs(bytes, from, keys), end) })
+            } catch (error) {
+              errors.push(error)
+            }
           }
           room -= end - from
           from = end
         }
       }
-    return { rows, isLast: !isCut && rows.length < size }
+    // Only now, because an unfinished COPY would block the connection.
+    const sourcePartition = { server: this.parts.context.config['topic.prefix'] }
+    for (const error of errors)
+      this.parts.events.failed(error, { sourcePartition, sourceOffset: { table: open.table.path.join('.') } })
+    const lastKey = readKeys.at(-1)
+    return lastKey === undefined ? null : { rows, lastKey, isLast: !isCut && readKeys.length < size }
   }
 }
 
