@@ -63,10 +63,12 @@ export interface LogEvents {
    * batch. Without this method it keeps the headers of all producers.
    */
   lastBatchOf?(producerId: number): number | null
-  /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower is about to copy them. */
+  /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower or a restore point is about to copy them. */
   purgeLimit?(): number
   /** A new compaction removes no record in favor of one at or above this offset, because a restore point ends there. */
   compactionLimit?(): number
+  /** Deleted segments stay from this offset on for `readPinned`, unless the disk is full. A later `advanceLogStart` drops them. */
+  pinnedStart?(): number
   /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are in progress may still have them. */
   purged?(end: number): void
   /** The log is damaged, and rejects reads and appends from now on. `PartitionLog.quarantined` has the reason. */
@@ -205,6 +207,8 @@ export interface PartitionLog extends CompactedLog {
    * quarantined and the read fails.
    */
   readProven(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
+  /** Like `readProven`, but also below the log start, as long as the log has those segments. */
+  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
   /**
    * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the directory. Returns null if
    * the cache does not have `from`, or the log cannot be read.

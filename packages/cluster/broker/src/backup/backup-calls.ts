@@ -48,6 +48,9 @@ export interface BackupCalls extends CutCalls {
 
 type Outcome = { readonly result?: unknown; readonly error?: Pick<IoError, 'code' | 'message'> } | 'pending'
 
+/** The code of a `BackupError` for records that were gone before their upload. A new cut does not have them. */
+export const RECORDS_GONE = 'ECLOSED'
+
 /** Why there is no restore point now. `code` is that of the store's error, if that was the cause. */
 export class BackupError extends Error {
   readonly code: IoError['code']

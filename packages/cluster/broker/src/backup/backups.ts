@@ -14,6 +14,7 @@ import {
   type BackupCalls,
   BackupError,
   type BackupStatus,
+  RECORDS_GONE,
   serveBackupCalls,
   type TakenPoint,
 } from './backup-calls.ts'
@@ -230,7 +231,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    this.attemptedMs = hasAdvanced ? -Infinity : this.nowMs
+    // A pause would make the next upload longer, and so more likely to lose records, too.
+    this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)
       log.warn({ problem: this.failure }, 'cannot take a restore point; retrying')

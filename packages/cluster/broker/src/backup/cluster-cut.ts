@@ -104,7 +104,13 @@ export class ClusterCut {
   /** Never rejects, so that the next cut begins only when all uploads of this one have ended. */
   private async upload(brokerId: number, notes: readonly LogNote[]): Promise<void> {
     const { bucket, call, writer } = this.deps
-    const check = (next: LogRange): void => this.check(next)
+    let previous: LogNote | undefined
+    const check = (next: LogRange): void => {
+      const note = this.notes.get(partitionKey(next))
+      // A compacted log that spans packs is not interrupted, because its upload might have to begin again.
+      if (note !== previous || note?.isCompacted !== true) this.check()
+      previous = note
+    }
     const stored = (bytes: number, offsets: number): void => {
       this.uploadedBytes += bytes
       this.offsets.uploaded += offsets
@@ -120,9 +126,7 @@ export class ClusterCut {
     this.end(brokerId)
   }
 
-  /** The upload of a compacted log is not interrupted, because it might have to begin again. */
-  private check(next: LogRange): void {
-    if (this.notes.get(partitionKey(next))?.isCompacted === true) return
+  private check(): void {
     if (this.failure !== null) throw this.failure
     if (this.world.clock.monotonicUs() < this.deadlineUs) return
     this.isOverdue = true

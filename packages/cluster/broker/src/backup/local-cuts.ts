@@ -23,14 +23,14 @@ import {
 import type { BrokerReplica, CutPin } from '../replicas/replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { BrokerTiering } from '../tiering/broker-tiering.ts'
-import { BackupError } from './backup-calls.ts'
+import { BackupError, RECORDS_GONE } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
 /** The longest that producers wait if the taker fails during a cut, plus a little for each replica. */
 const HOLD_US = 500_000
 const HOLD_US_PER_REPLICA = 10
-/** The longest that retention waits for an upload. */
-const RETENTION_WAIT_US = 30_000_000
+/** The longest that deleted segments wait for their upload: a minute more than a cut normally may take. */
+const RETENTION_WAIT_US = 360_000_000
 /** A cut ends if its taker is silent for this long. */
 const IDLE_US = 30_000_000
 const READ_TIMEOUT_US = 30_000_000
@@ -98,10 +98,10 @@ export class LocalCuts {
     this.cut = null
     this.release(cut)
     cut.idleTimer?.cancel()
-    const deferred = cut.pinned.flatMap(({ pin }) => pin?.deferredRetention ?? [])
+    const trimmed = cut.pinned.filter(({ pin, log }) => pin !== null && log.logStart > pin.tailOffset)
     for (const replica of cut.pinned) replica.pin = null
     // It ends when the broker stops.
-    this.inTurns(deferred, LIMITS.replicasPerTurn, (applyRetention) => applyRetention()).catch(() => undefined)
+    this.inTurns(trimmed, LIMITS.replicasPerTurn, (replica) => replica.dropUnpinned()).catch(() => undefined)
   }
 
   private async prepare(coverage: { coversAll: boolean }): Promise<string> {
@@ -144,16 +144,19 @@ export class LocalCuts {
       this.check(cut.id)
       const { log, machine, producers } = replica
       const stableEnd = Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark))
+      const note = takeNote(replica)
       replica.pin = {
         hold: cut.hold,
         stableEnd,
+        tailOffset: note.tailOffset,
+        endOffset: note.endOffset,
         generation: log.generation,
         purgedEnd: 0,
         retainsUntilUs,
-        deferredRetention: null,
+        readOffset: Infinity,
       }
       cut.pinned.push(replica)
-      cut.notes.push(takeNote(replica))
+      cut.notes.push(note)
     })
     return cut.notes.length
   }
@@ -185,15 +188,20 @@ export class LocalCuts {
     const unchanged = (): BrokerReplica => {
       this.check(cut.id)
       if (replica?.outOfService === ErrorCode.NONE && isIntact(replica, replica.pin, range.from)) return replica
-      throw new BackupError(`records of ${this.name(range)} were deleted or moved before they were uploaded`)
+      throw new BackupError(
+        `records of ${this.name(range)} were deleted or moved before they were uploaded`,
+        RECORDS_GONE,
+      )
     }
     const { log } = unchanged()
     const slice = await this.deps.bucket
       .call<LogSlice>((done) => this.readLog(log, range, done))
       .catch((error: Error) => {
+        unchanged()
         throw new BackupError(`cannot read ${this.name(range)} at offset ${range.from}: ${error.message}`)
       })
-    unchanged()
+    const { pin } = unchanged()
+    if (pin !== null) pin.readOffset = slice.nextOffset
     if (slice.bytes === 0) throw new BackupError(`${this.name(range)} has no records at offset ${range.from}`)
     return slice
   }
@@ -201,7 +209,7 @@ export class LocalCuts {
   /** Even a cached read completes in a later turn, so that uploads never hold up clients. */
   private readLog(log: BrokerReplica['log'], { from, below }: LogRange, done: ObjectDone<LogSlice>): ObjectCall {
     const { timers } = this.world
-    const cached = log.readProven(from, LIMITS.uploadPieceBytes, below, (error, slice) => {
+    const cached = log.readPinned(from, LIMITS.uploadPieceBytes, below, (error, slice) => {
       timer.cancel()
       done(error, slice)
     })
@@ -269,7 +277,7 @@ export class LocalCuts {
 const NO_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: 0 }
 
 function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boolean {
-  return pin?.generation === log.generation && from >= Math.max(log.logStart, pin.purgedEnd)
+  return pin?.generation === log.generation && from >= Math.max(log.retention.storedStart, pin.purgedEnd)
 }
 
 function takeNote({ topicId, partition, log, machine, logStart, tierHead, settings }: BrokerReplica): LogNote {

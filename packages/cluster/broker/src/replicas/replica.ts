@@ -82,10 +82,15 @@ export interface CutPin {
   readonly hold: { readonly isActive: boolean }
   /** The last stable offset at the cut. A transaction that was open then must not replace a value, because a restore may abort it. */
   readonly stableEnd: number
-  readonly generation: number
-  /** Until then retention waits, unless the disk is full. */
+  /** The records that may have to be uploaded. */
+  readonly tailOffset: number
+  readonly endOffset: number
+  /** The last generation of the log that has them all. */
+  generation: number
+  /** Until then their segments outlast their deletion. */
   readonly retainsUntilUs: number
-  deferredRetention: (() => void) | null
+  /** How far the upload has read; Infinity before it begins. A purge above it would void what was read. */
+  readOffset: number
   /** Below this offset, tombstones or markers were purged after the cut. */
   purgedEnd: number
 }
@@ -358,11 +363,21 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.producers.lastBatchOf(producerId)
   }
 
-  readonly purgeLimit = (): number => this.machine.purgeLimit
+  readonly purgeLimit = (): number => Math.min(this.machine.purgeLimit, this.pin?.readOffset ?? Infinity)
   readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.services.brokerId)
 
   compactionLimit(): number {
     return this.pin?.stableEnd ?? Infinity
+  }
+
+  pinnedStart(): number {
+    const { pin, services } = this
+    return pin !== null && services.world.clock.monotonicUs() < pin.retainsUntilUs ? pin.tailOffset : Infinity
+  }
+
+  /** Drops the deleted segments that a pin has kept. */
+  dropUnpinned(): void {
+    if (this.ended === ErrorCode.NONE) this.guardedLog.change(() => this.log.advanceLogStart(this.log.logStart))
   }
 
   purged(endOffset: number): void {
@@ -389,9 +404,6 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
       deletableEnd: deletableEnd(this.tierHead),
       again: () => this.applyRetention(nowMs, correctTimestamp),
     }
-    const { pin, directory, services } = this
-    if (pin !== null && directory.obstacle !== 'full' && services.world.clock.monotonicUs() < pin.retainsUntilUs)
-      return void (pin.deferredRetention = options.again)
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
     if (this.directory.obstacle === 'full') this.step({ kind: 'probe' })
@@ -455,7 +467,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.steps = ++services.counters.replicaSteps
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
-    if (truncates && !this.replicated.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
+    if (truncates && !this.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
     if (beginEpoch !== null && !this.beginEpoch(beginEpoch)) return
     if (output.adoptPurge !== null) guardedLog.adoptPurge(output.adoptPurge, machine.leaderEpoch)
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
@@ -469,6 +481,15 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
+  }
+
+  /** A former leader that removes only records after a cut can still upload it. */
+  private truncate(truncateTo: number | null, restartAt: number | null): boolean {
+    const { pin, log } = this
+    const isPinned = pin?.generation === log.generation
+    if (!this.replicated.truncate(truncateTo, restartAt)) return false
+    if (isPinned && restartAt === null && log.endOffset >= pin.endOffset) pin.generation = log.generation
+    return true
   }
 
   /** Restored batches keep their older epochs, so the leader's own begins after the last of them. */

@@ -1,7 +1,7 @@
-import { ErrorCode, IoError, type ObjectDone } from '@millrace/base'
+import { ErrorCode, IoError, type ObjectDone, overrideLimits } from '@millrace/base'
 import { encodeBatch, readRecords, splitBatches } from '@millrace/records'
 import { Bucket, listPoints, objectKey, openPoint, readLogs, type RestorePoint } from '@millrace/tiering'
-import { expect, it, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { Backups } from '../../src/index.ts'
 import { batchOf } from '../cluster.ts'
 import { TIERED, UploadingCluster } from '../tiering/uploading-cluster.ts'
@@ -168,8 +168,8 @@ it('does not compact a value of the cut away before it is uploaded', async () =>
   }
   await write('a')
   const { log } = cluster.leader
-  const read = log.readProven.bind(log)
-  vi.spyOn(log, 'readProven').mockImplementationOnce((...args) => {
+  const read = log.readPinned.bind(log)
+  vi.spyOn(log, 'readPinned').mockImplementationOnce((...args) => {
     cluster.broker(1).context.world.timers.after(25_000_000, () => {
       const cached = read(...args)
       if (cached !== null) args[3](null, cached)
@@ -232,4 +232,124 @@ it('frees a full store of a deleted topic, although the newest point has it', as
   await cluster.reaches(() => cluster.keys.length === 0)
   for (const spy of spies) spy.mockRestore()
   expect(await site.take()).toMatchObject({ partitions: 0 })
+})
+
+describe('with slow uploads', () => {
+  const SMALL = { packBytes: 8192, uploadPieceBytes: 1024 }
+  const broker = { 'remote.log.manager.copy.max.bytes.per.second': '1500', 'log.cleaner.backoff.ms': '1000' }
+
+  /** Writes so much that the upload of a minute takes 43 s, and expects three complete points in four minutes. */
+  async function expectPoints(site: Site, disturb: (second: number) => Promise<unknown>): Promise<void> {
+    const before = (await site.points()).length
+    for (let second = 0; second < 240; second++) {
+      await site.cluster.write(1)
+      await disturb(second)
+      await site.cluster.pass(1000)
+    }
+    const points = (await site.points()).slice(before)
+    expect(points.length, site.backups().status.failure ?? '').toBeGreaterThanOrEqual(3)
+    const records = points.at(-1)?.logs.reduce((sum, log) => sum + log.endOffset - log.tailOffset, 0)
+    expect(await site.values()).toHaveLength(records ?? 0)
+  }
+
+  it.each(['DeleteRecords', 'retention'])(
+    'uploads the records of a cut that %s has deleted, and then frees them',
+    async (cause) => {
+      using _ = overrideLimits(SMALL)
+      const site = await Site.with(cause === 'retention' ? { 'retention.ms': '600000' } : {}, { broker })
+      const { cluster } = site
+      const { leader } = cluster
+      await cluster.write(40)
+      const taken = site.backups().takePoint()
+      await cluster.reaches(() => leader.pin !== null)
+      await cluster.pass(100)
+      if (cause === 'retention') leader.applyRetention(cluster.wallMs + 700_000)
+      else expect(await cluster.answer((done) => leader.deleteRecords(-1, done))).toBe(ErrorCode.NONE)
+      await cluster.pass(100)
+      expect(await cluster.answer((done) => leader.log.read(78, 1, 80, done))).toMatchObject({ code: 'ENOENT' })
+      expect(leader.pin).not.toBeNull()
+      await site.settle(taken)
+      expect(await site.values()).toBe('ab'.repeat(40))
+      await cluster.pass(1000)
+      expect(leader.sizeBytes).toBeLessThan(2500)
+    },
+  )
+
+  it('takes points while each task of an application purges its input every 20 s', async () => {
+    using _ = overrideLimits(SMALL)
+    const site = await Site.with({}, { broker })
+    const { cluster } = site
+    await cluster.topic(
+      'input',
+      Array.from({ length: 20 }, () => [1]),
+    )
+    await expectPoints(site, async (second) => {
+      const input = cluster.named(1, 'input', second % 20)
+      await cluster.answer((done) => input.deleteRecords(-1, done))
+      await cluster.answer((done) => input.append(cluster.batch(), -1, done))
+    })
+  })
+
+  it('takes points while topics are created and deleted', async () => {
+    using _ = overrideLimits(SMALL)
+    const site = await Site.with({}, { broker })
+    const { cluster } = site
+    await expectPoints(site, async (second) => {
+      if (second % 3 === 0) cluster.controller.createTopic(`job-${second}`, [[1]])
+      if (second % 3 === 1) await cluster.produce(1, `job-${second - 1}`)
+      if (second % 3 === 2) cluster.controller.deleteTopic(`job-${second - 8}`)
+    })
+  })
+
+  it('takes points while leaders move', async () => {
+    using _ = overrideLimits(SMALL)
+    const site = await Site.with({}, { broker, replicas: [1, 2] })
+    const { cluster } = site
+    await expectPoints(site, async (second) => {
+      if (second % 7 !== 6) return
+      // The old leader has to truncate this batch.
+      cluster.links('cut', 'b1', ['b2'])
+      cluster.leader.append(cluster.batch(), 1, () => undefined)
+      cluster.controller.force('t', { leader: 3 - cluster.leader.image.leader })
+      await cluster.pass(50)
+      cluster.links('heal', 'b1', ['b2'])
+    })
+  })
+
+  it('takes points while a transaction keeps a log out of the remote tier', async () => {
+    using _ = overrideLimits(SMALL)
+    const site = await Site.with(TIERED, { broker })
+    const { cluster } = site
+    const batch = batchOf(['x'], cluster.wallMs, {
+      producerId: 7,
+      producerEpoch: 0,
+      baseSequence: 0,
+      transactional: true,
+    })
+    await cluster.answer((done) => cluster.leader.produced.append(batch, -1, done, 'coordinator'))
+    expect(cluster.leader.producers.firstOpenOffset).toBe(0)
+    await expectPoints(site, () => Promise.resolve())
+  })
+
+  it('uploads a compacted log that takes longer than a cut may, while its tombstones expire', async () => {
+    using _ = overrideLimits(SMALL)
+    const topic = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }
+    const lags = { 'delete.retention.ms': '1000', 'min.compaction.lag.ms': '60000' }
+    const slow = { 'remote.log.manager.copy.max.bytes.per.second': '100', 'log.cleaner.backoff.ms': '15000' }
+    const site = await Site.with({ ...topic, ...lags }, { broker: slow })
+    const { cluster } = site
+    const write = (key: string, value: Buffer | null): Promise<unknown> => {
+      const batch = encodeBatch([{ key: Buffer.from(key), value, timestamp: cluster.wallMs }])
+      return cluster.answer((done) => cluster.leader.append(batch, -1, done))
+    }
+    for (let key = 0; key < 40; key++) await write(`${key}`, Buffer.alloc(1000, 'v'))
+    const { pointAt } = site.backups().status
+    for (let round = 0; round < 70; round++) {
+      await write(`gone-${round}`, null)
+      await cluster.pass(10_000)
+    }
+    expect(site.backups().status.pointAt).not.toBe(pointAt)
+    expect((await site.values()).replaceAll('\0', '')).toBe('v'.repeat(40))
+    expect(cluster.leader.log.purgedEnd).toBeGreaterThan(80)
+  })
 })

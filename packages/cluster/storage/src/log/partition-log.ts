@@ -229,6 +229,10 @@ export class SegmentedLog implements PartitionLog {
     return this.reads.read({ from, maxBytes, below, done, proven: true, memory: OWN_MEMORY })
   }
 
+  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
+    return this.reads.read({ from, maxBytes, below, done, proven: true, isPinned: true, memory: OWN_MEMORY })
+  }
+
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     return this.reads.peek(from, maxBytes, below)
   }

@@ -40,6 +40,8 @@ export interface LogRead {
   readonly memory: ReadMemory
   /** Whether to check the CRC of batches that come from disk. */
   readonly proven: boolean
+  /** Whether it may read deleted records that the segments still have. */
+  readonly isPinned?: boolean
 }
 
 interface ReadRequest extends LogRead {
@@ -99,7 +101,7 @@ export class LogReads {
     const { log } = this
     const { from, maxBytes, below, done, memory } = asked
     const limit = Math.min(below, log.endOffset)
-    const rejected = this.rejection(from)
+    const rejected = this.rejection(from, asked)
     if (rejected !== null) {
       log.services.world.timers.after(0, () => done(rejected, NOTHING))
       return null
@@ -126,11 +128,11 @@ export class LogReads {
     return log.tail.peek(from, maxBytes, Math.min(below, log.endOffset))
   }
 
-  private rejection(from: number): IoError | null {
+  private rejection(from: number, read?: LogRead): IoError | null {
     const { log } = this
     if (log.closed) return new IoError('ECLOSED', log.dir, 'the log is closed')
     if (log.quarantined !== null) return new IoError('EIO', log.dir, `the log is quarantined: ${log.quarantined}`)
-    if (from < log.logStart)
+    if (from < (read?.isPinned === true ? (log.segments[0] as Segment).baseOffset : log.logStart))
       return new IoError('ENOENT', log.dir, `offset ${from} is below the log start ${log.logStart}`)
     return null
   }
@@ -138,7 +140,7 @@ export class LogReads {
   /** Begins a read of the files, or restarts it because the log changed. */
   private start(request: ReadRequest): void {
     const { log } = this
-    const rejected = this.rejection(request.from)
+    const rejected = this.rejection(request.from, request)
     if (rejected !== null) return request.done(rejected, NOTHING)
     if (request.from >= log.endOffset || request.attempts-- === 0)
       return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })

@@ -262,8 +262,9 @@ export class LogTruncation {
     if (log.sync.mayResurrect) return
     const room = LIMITS.removedSegments - this.dropped.size
     const keepsUnsynced = journal === null && !space.full
+    const keptStart = Math.min(log.logStart, space.full ? Infinity : (log.events.pinnedStart?.() ?? Infinity))
     const isKept = (segment: Segment, next?: Segment): boolean =>
-      (next?.baseOffset ?? Infinity) > log.logStart || (keepsUnsynced && segment.unsynced)
+      (next?.baseOffset ?? Infinity) > keptStart || (keepsUnsynced && segment.unsynced)
     const count = log.segments.findIndex((segment, at) => at >= room || isKept(segment, log.segments[at + 1]))
     this.hasMoreToDrop = count >= room
     if (count > 0) this.dropOldest(count)

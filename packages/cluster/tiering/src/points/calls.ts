@@ -32,7 +32,7 @@ export interface CutCalls {
   /** Reads ranges into a pack in memory until it is full. Returns one extent for each range that it has begun. */
   fill(request: { cut: Uuid; pack: string; ranges: readonly LogRange[] }): Promise<readonly Extent[]>
   store(request: { cut: Uuid; pack: string; key: string }): Promise<void>
-  /** Ends the hold if necessary, and lets compaction and retention continue. */
+  /** Ends the hold if necessary, and unpins the logs. */
   end(request: { cut: Uuid }): Promise<void>
 }
 

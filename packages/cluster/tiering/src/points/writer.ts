@@ -34,7 +34,7 @@ export interface PointContent extends Pick<PointHeader, 'retention'> {
 
 /** Ranges that share packs, in the order of their upload. */
 export interface UploadPlan {
-  /** Logs that get shorter while they wait come first. */
+  /** Small logs come first, so that few logs can be deleted or moved while they wait. */
   readonly fresh: readonly LogRange[]
   /** Old records get packs of their own, which would otherwise soon be sparse again. */
   readonly moved: readonly LogRange[]
@@ -124,7 +124,7 @@ export class PointWriter {
   /** Decides what the leader that took these notes has to upload. */
   *plan(notes: readonly LogNote[]): Steps<UploadPlan> {
     const { sparsePacks, sources } = this
-    const [shrinking, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
+    const [small, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
     for (const chunk of inChunks(notes, LOGS_PER_STEP)) {
       for (const note of chunk) {
         const key = partitionKey(note)
@@ -133,13 +133,12 @@ export class PointWriter {
         sources.set(key, logEnd(note, note.endOffset))
         if (extents !== before?.extents || !hasBounds(before, note)) this.logs.set(key, savedLog(note, extents))
         const savedEnd = before?.extents.at(-1)?.endOffset ?? 0
-        const isShrinking = note.tailOffset > savedEnd && note.localBytes <= LIMITS.packBytes
-        const fresh = isShrinking ? shrinking : note.isCompacted ? compacted : others
+        const fresh = note.localBytes <= LIMITS.packBytes ? small : note.isCompacted ? compacted : others
         for (const range of missingRanges(extents, note)) (range.below <= savedEnd ? moved : fresh).push(range)
       }
       yield
     }
-    return { fresh: [...shrinking, ...compacted, ...others], moved }
+    return { fresh: [...small, ...compacted, ...others], moved }
   }
 
   newPack(): { readonly pack: string; readonly key: string } {

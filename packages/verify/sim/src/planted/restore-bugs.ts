@@ -18,8 +18,8 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
     ),
     bug('a cut ends at the last stable offset', [
       LOCAL_CUTS,
-      'cut.notes.push(takeNote(replica))',
-      'cut.notes.push({ ...takeNote(replica), endOffset: stableEnd })',
+      'cut.notes.push(note)',
+      'cut.notes.push({ ...note, endOffset: stableEnd })',
     ]),
     bug('a point lacks the committed offsets', [
       'cluster/broker/src/backup/coverage.ts',
