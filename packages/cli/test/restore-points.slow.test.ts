@@ -185,22 +185,27 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     }
   })
 
-  it('keeps the segments of later points if a partition had none at the restored one', async () => {
-    const site = new Site()
-    const lost = await site.cluster()
-    await lost.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })
-    const early = await backUp(lost)
-    for (const value of 'abc') await upload(lost, 'orders', [value])
-    const late = await backUp(lost)
-    lost.kill(1)
-    const next = await site.cluster()
-    await site.report(next, '--at', iso(early))
-    await upload(next, 'orders', ['new'])
-    const before = tieringOf(next).status().sweepRounds
-    await until(() => tieringOf(next).status().sweepRounds > before + 1)
-    await next.client.admin.restoreTopic('orders', { as: 'later', at: late })
-    expect([await valuesOf(next, 'orders'), await valuesOf(next, 'later')]).toEqual([['new'], ['a', 'b', 'c']])
-  })
+  it.each([TIERED, {}])(
+    'keeps the segments of later points if a partition had none at the restored one: %#',
+    async (configs) => {
+      const site = new Site()
+      const lost = await site.cluster()
+      await lost.client.admin.createTopic({ name: 'orders', partitions: 1, configs })
+      const early = await backUp(lost)
+      await lost.client.admin.alterTopicConfigs('orders', TIERED)
+      for (const value of 'abc') await upload(lost, 'orders', [value])
+      const late = await backUp(lost)
+      lost.kill(1)
+      const next = await site.cluster()
+      await site.report(next, '--at', iso(early))
+      await next.client.admin.alterTopicConfigs('orders', TIERED)
+      await upload(next, 'orders', ['new'])
+      const before = tieringOf(next).status().sweepRounds
+      await until(() => tieringOf(next).status().sweepRounds > before + 1)
+      await next.client.admin.restoreTopic('orders', { as: 'later', at: late })
+      expect([await valuesOf(next, 'orders'), await valuesOf(next, 'later')]).toEqual([['new'], ['a', 'b', 'c']])
+    },
+  )
 
   it('keeps the records of a producer that got its ID from the empty cluster', async () => {
     const site = new Site()

@@ -147,10 +147,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const groups = new GroupCoordinator({ ...broker, shareStates, rebalanced: (event) => this.lags.rebalanced(event) })
     this.nodeStreams = new NodeStreams(world, membership)
     this.lags = new LagService({ ...shared, groups, shareStates })
-    const firstId = (): number => firstProducerId(image.configs({ kind: 'broker', name: '' }))
-    const earlyId = (): number | null =>
-      tiering?.ownership.state === 'foreign' ? randomProducerId(world.random) : null
-    const producerIds = new ProducerIdBlocks(membership, firstId, earlyId)
+    const producerIds = createProducerIds(world, membership, tiering)
     const transactions = new TransactionServices({ broker, requests, producerIds, groups, replicas: served })
     const replicaParts = {
       ...shared,
@@ -389,4 +386,13 @@ function addStages({ turn, pending, membership, streams, responses, partitionLog
   turn.stage(() => responses.deliver())
   turn.stage(() => pending.notify())
   turn.stage(() => partitionLogger.flush())
+}
+
+function createProducerIds(world: World, membership: Membership, tiering: BrokerTiering | null): ProducerIdBlocks {
+  const { image } = membership
+  const random = world.random.fork('early producer ids')
+  const firstId = (): number => firstProducerId(image.configs({ kind: 'broker', name: '' }))
+  const mayBeRestored = (): boolean =>
+    tiering !== null && (image.tierClaim === null || tiering.ownership.state === 'foreign')
+  return new ProducerIdBlocks(membership, firstId, () => (mayBeRestored() ? randomProducerId(random) : null))
 }

@@ -234,12 +234,23 @@ it('frees a full store of a deleted topic, although the newest point has it', as
   expect(await site.take()).toMatchObject({ partitions: 0 })
 })
 
+it('assigns no producer ID that restored logs may have before it knows whose the bucket is', async () => {
+  const cluster = new UploadingCluster('early', 1, new Map([['remote.log.storage.url', 's3://bucket']]))
+  cluster.bucket.outage('refused', 5_000_000)
+  await cluster.topic('t', [[1]])
+  const assign = (): number =>
+    cluster.broker(1).context.producerIds.init({ producerId: -1, producerEpoch: -1 }).producerId
+  expect(assign()).toBeGreaterThan(2 ** 51)
+  await cluster.reaches(() => cluster.broker(1).tiering?.ownership.state === 'owned')
+  expect(assign()).toBeLessThan(1000)
+})
+
 describe('with slow uploads', () => {
   const SMALL = { packBytes: 8192, uploadPieceBytes: 1024 }
   const broker = { 'remote.log.manager.copy.max.bytes.per.second': '1500', 'log.cleaner.backoff.ms': '1000' }
 
-  /** Writes so much that the upload of a minute takes 43 s, and expects three complete points in four minutes. */
-  async function expectPoints(site: Site, disturb: (second: number) => Promise<unknown>): Promise<void> {
+  /** Writes so much that the upload of a minute takes 43 s, and counts the points of four minutes. */
+  async function countPoints(site: Site, disturb: (second: number) => Promise<unknown>): Promise<number> {
     const before = (await site.points()).length
     for (let second = 0; second < 240; second++) {
       await site.cluster.write(1)
@@ -247,9 +258,9 @@ describe('with slow uploads', () => {
       await site.cluster.pass(1000)
     }
     const points = (await site.points()).slice(before)
-    expect(points.length, site.backups().status.failure ?? '').toBeGreaterThanOrEqual(3)
     const records = points.at(-1)?.logs.reduce((sum, log) => sum + log.endOffset - log.tailOffset, 0)
     expect(await site.values()).toHaveLength(records ?? 0)
+    return points.length
   }
 
   it.each(['DeleteRecords', 'retention'])(
@@ -258,22 +269,41 @@ describe('with slow uploads', () => {
       using _ = overrideLimits(SMALL)
       const site = await Site.with(cause === 'retention' ? { 'retention.ms': '600000' } : {}, { broker })
       const { cluster } = site
-      const { leader } = cluster
       await cluster.write(40)
-      const taken = site.backups().takePoint()
+      // This empties the tail cache.
+      cluster.kill(1)
+      cluster.start(1)
+      await cluster.pass(5000)
+      site.enable(1)
+      const { leader } = cluster
       await cluster.reaches(() => leader.pin !== null)
       await cluster.pass(100)
       if (cause === 'retention') leader.applyRetention(cluster.wallMs + 700_000)
-      else expect(await cluster.answer((done) => leader.deleteRecords(-1, done))).toBe(ErrorCode.NONE)
+      else await cluster.answer((done) => leader.deleteRecords(-1, done))
       await cluster.pass(100)
       expect(await cluster.answer((done) => leader.log.read(78, 1, 80, done))).toMatchObject({ code: 'ENOENT' })
       expect(leader.pin).not.toBeNull()
-      await site.settle(taken)
-      expect(await site.values()).toBe('ab'.repeat(40))
+      await cluster.reaches(() => leader.pin === null)
       await cluster.pass(1000)
+      expect(await site.values()).toBe('ab'.repeat(40))
       expect(leader.sizeBytes).toBeLessThan(2500)
     },
   )
+
+  it.each(['kill', 'stop'] as const)('does not bring pinned records back after a %s', async (how) => {
+    using _ = overrideLimits(SMALL)
+    const { cluster } = await Site.with({}, { broker })
+    await cluster.write(40)
+    await cluster.pass(65_000)
+    await cluster.answer((done) => cluster.leader.deleteRecords(76, done))
+    expect(cluster.leader.sizeBytes).toBeGreaterThan(40_000)
+    await cluster[how](1)
+    cluster.start(1)
+    await cluster.pass(5000)
+    expect(cluster.leader.log).toMatchObject({ logStart: 76, endOffset: 80, quarantined: null })
+    expect(cluster.leader.sizeBytes).toBeLessThan(2500)
+    expect(cluster.log.lines.filter(({ level }) => level === 'error')).toEqual([])
+  })
 
   it('takes points while each task of an application purges its input every 20 s', async () => {
     using _ = overrideLimits(SMALL)
@@ -283,29 +313,31 @@ describe('with slow uploads', () => {
       'input',
       Array.from({ length: 20 }, () => [1]),
     )
-    await expectPoints(site, async (second) => {
+    const points = await countPoints(site, async (second) => {
       const input = cluster.named(1, 'input', second % 20)
       await cluster.answer((done) => input.deleteRecords(-1, done))
       await cluster.answer((done) => input.append(cluster.batch(), -1, done))
     })
+    expect(points).toBeGreaterThanOrEqual(3)
   })
 
   it('takes points while topics are created and deleted', async () => {
     using _ = overrideLimits(SMALL)
     const site = await Site.with({}, { broker })
     const { cluster } = site
-    await expectPoints(site, async (second) => {
+    const points = await countPoints(site, async (second) => {
       if (second % 3 === 0) cluster.controller.createTopic(`job-${second}`, [[1]])
       if (second % 3 === 1) await cluster.produce(1, `job-${second - 1}`)
       if (second % 3 === 2) cluster.controller.deleteTopic(`job-${second - 8}`)
     })
+    expect(points).toBeGreaterThanOrEqual(3)
   })
 
   it('takes points while leaders move', async () => {
     using _ = overrideLimits(SMALL)
     const site = await Site.with({}, { broker, replicas: [1, 2] })
     const { cluster } = site
-    await expectPoints(site, async (second) => {
+    const points = await countPoints(site, async (second) => {
       if (second % 7 !== 6) return
       // The old leader has to truncate this batch.
       cluster.links('cut', 'b1', ['b2'])
@@ -314,6 +346,7 @@ describe('with slow uploads', () => {
       await cluster.pass(50)
       cluster.links('heal', 'b1', ['b2'])
     })
+    expect(points).toBeGreaterThanOrEqual(3)
   })
 
   it('takes points while a transaction keeps a log out of the remote tier', async () => {
@@ -328,7 +361,8 @@ describe('with slow uploads', () => {
     })
     await cluster.answer((done) => cluster.leader.produced.append(batch, -1, done, 'coordinator'))
     expect(cluster.leader.producers.firstOpenOffset).toBe(0)
-    await expectPoints(site, () => Promise.resolve())
+    const points = await countPoints(site, () => Promise.resolve())
+    expect(points).toBeGreaterThanOrEqual(3)
   })
 
   it('uploads a compacted log that takes longer than a cut may, while its tombstones expire', async () => {

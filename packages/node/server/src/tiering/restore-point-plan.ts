@@ -1,4 +1,4 @@
-import { countOf, isoTime } from '@millrace/base'
+import { countOf, isoTime, type Uuid } from '@millrace/base'
 import {
   isTiered,
   NO_TIER_HEAD,
@@ -15,9 +15,11 @@ import {
   type ListedPoint,
   mapConcurrently,
   NOTHING_SAVED,
+  parseTopicFolder,
   RESTORE_GAP,
   type RestorePoint,
   type SavedLog,
+  TOPICS_FOLDER,
   withoutObjects,
 } from '@millrace/tiering'
 import {
@@ -61,7 +63,9 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
   const notes: string[] = []
   if (choice.atMs < 0 && (snapshots.at(-1)?.owner.counter ?? 0) > point.owner.counter)
     notes.push('Another cluster was restored from this bucket after the point was taken. Its changes are not included.')
-  const topics = await planTopics(bucket, { point, target, laterOwners, notes })
+  const { folders } = await bucket.list({ prefix: TOPICS_FOLDER, folders: true })
+  const uploadedTopics = new Set(folders.flatMap((folder) => parseTopicFolder(folder)?.topicId ?? []))
+  const topics = await planTopics(bucket, { point, target, laterOwners, uploadedTopics, notes })
   const { image, retention, takenMs } = point
   return {
     url: bucket.url,
@@ -126,6 +130,8 @@ interface Planning {
   readonly point: RestorePoint
   readonly target: RestoreTarget
   readonly laterOwners: number
+  /** The topics with tiered objects, which may be later than the point. */
+  readonly uploadedTopics: ReadonlySet<Uuid>
   readonly notes: string[]
 }
 
@@ -171,14 +177,14 @@ async function planPartition(
     partition: { topic, topicId, partition, leaderEpoch },
     log,
   }: { readonly partition: PartitionImage; readonly log: SavedLog | undefined },
-  { point, laterOwners }: Planning,
+  { point, laterOwners, uploadedTopics }: Planning,
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
   // Uploads of an excluded topic cause no new point, so all of them may be later than this one.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
   // Later points may have a head where this one has none. Sweeps keep their objects only below the current version.
-  const saved = log.head ?? (isTiered(point.image, topic) ? NO_TIER_HEAD : null)
+  const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,
     version: saved.version + laterOwners * RESTORE_GAP,
