@@ -4,7 +4,7 @@ import { any, optionsOf } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
 import { aggregate } from '../steps/aggregate.ts'
 import { type Expiry, expiryStores } from '../steps/expiry.ts'
-import { orNothing, readStore, storeTable, type TableReader } from '../steps/tables.ts'
+import { readMapped, readStore, storeTable } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
@@ -77,18 +77,8 @@ export function aggregatedTable<K, R>(
     kinds: combined.kinds,
     create: aggregate(name, combined, expiry),
   })
-  const read = readResults(readStore<K, States>(name, expiry), result)
+  const read = readMapped(readStore<K, States>(name, expiry), (states) => result(states))
   return { ...source, key, value: json<R>(), input, read, reads: [name] }
-}
-
-function readResults<K, R>(read: TableReader<K, States>, result: (states: States) => R): TableReader<K, R> {
-  return (context) => {
-    const lookup = read(context)
-    return (key, since, at) => {
-      const { value, timestamp } = lookup(key, since, at)
-      return { value: value === undefined ? undefined : (orNothing(() => result(value)).value ?? undefined), timestamp }
-    }
-  }
 }
 
 /** Writes rows to an output topic. */

@@ -53,12 +53,14 @@ export function expiringStore<K, V>(
     get: (key: K) => entries.get(key),
     entry: (key: K) => entries.entry(key),
     delete: (key: K, timestamp: number) => entries.delete(key, timestamp),
+    expire: (key: K, time: number) => context.expireJoined(key, time),
   }
-  if (expiry === null)
-    return { ...common, set: (key, value, timestamp) => entries.set(key, value, timestamp), expire: () => undefined }
+  if (expiry === null) return { ...common, set: (key, value, timestamp) => entries.set(key, value, timestamp) }
   const { ttlMs } = expiry
-  const end = (key: K, value: V, time: number): void => {
-    const { timestamp } = entries.entry(key)
+  const end = (key: K, time: number): void => {
+    context.expireJoined(key, time)
+    const { value, timestamp } = entries.entry(key)
+    if (value === undefined || timestamp + ttlMs >= time) return
     entries.delete(key, time)
     context.changes.during({ store, key, value, timestamp }, () => onExpired?.(key, value, time))
   }
@@ -73,15 +75,22 @@ export function expiringStore<K, V>(
     const { value, timestamp } = entries.entry(key as K)
     if (value !== undefined && timestamp + ttlMs >= time) return setTimer(key, timestamp)
     timerTimes.delete(key, time)
-    if (value !== undefined) end(key as K, value, time)
+    if (value !== undefined) end(key as K, time)
+  })
+  const expire = (key: K, time: number): void => {
+    const { value, timestamp } = entries.entry(key)
+    if (value === undefined || timestamp + ttlMs + GRACE_MS >= time || !context.isPlausible(time)) return
+    const row = new Row(key, null, { timestamp: timestamp + ttlMs + 1, headers: NO_HEADERS })
+    context.resume(row, null, () => end(key, row.timestamp))
+  }
+  context.onJoinedChange((key, time) => {
+    if ((timerTimes.get(key) ?? Infinity) <= time) expire(key as K, time)
   })
   return {
     ...common,
     expire(key, time) {
-      const { value, timestamp } = entries.entry(key)
-      if (value === undefined || timestamp + ttlMs + GRACE_MS >= time || !context.isPlausible(time)) return
-      const row = new Row(key, null, { timestamp: timestamp + ttlMs + 1, headers: NO_HEADERS })
-      context.resume(row, null, () => end(key, value, row.timestamp))
+      context.expireJoined(key, time)
+      expire(key, time)
     },
     set(key, value, time) {
       const timestamp = context.isPlausible(time) ? time : context.wallClock()

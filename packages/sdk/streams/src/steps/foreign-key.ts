@@ -216,7 +216,8 @@ export function resolve(
       if (error !== undefined) throw error.cause
     }
     return (row, input) => {
-      const left = input === 1 ? row.value : (lookup(row.key).value ?? null)
+      if (input === 0) context.expireJoined(row.key, row.timestamp)
+      const { value: left = null, timestamp } = input === 1 ? row : lookup(row.key)
       // The subscription has already reported the error.
       const refersTo = orNothing(() => reference(left)).value
       // Without a reference there will be no response.
@@ -224,7 +225,9 @@ export function resolve(
       if (input === 1) return
       const { of, value } = row.value as Answer
       if (refersTo.of !== of) return
-      change(row, () => {
+      // A change of the right side can be older than the result that it replaces, which `asOf` would then keep as the latest version.
+      const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }
+      change(new Row(row.key, null, source), () => {
         if (value !== null) return merge(left, values.decode(value))
         return kind === 'left' ? merge(left, null) : null
       })

@@ -2,7 +2,7 @@ import type { Create } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
 import type { Join } from './stream-join.ts'
-import { emitComputed, NOTHING, orNothing, type TableReader } from './tables.ts'
+import { emitComputed, orNothing, type TableReader } from './tables.ts'
 
 /** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `keyOf` finds in it. */
 export function lookupJoin(
@@ -70,7 +70,7 @@ export function readJoined({ left, right, kind, merge }: TablePair): TableReader
     return (key, since, at) => {
       const [a, b] = [readLeft(key, since, at), readRight(key, since, at)]
       const { value } = orNothing(() => joined(a.value ?? null, b.value ?? null, { kind, merge }))
-      return value === null ? NOTHING : { value, timestamp: Math.max(a.timestamp, b.timestamp) }
+      return { value: value ?? undefined, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
   }
 }

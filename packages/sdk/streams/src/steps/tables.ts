@@ -13,8 +13,6 @@ export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V
 /** Creates the lookup of a table for a step that reads its state. */
 export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
 
-export const NOTHING: StoreEntry<never> = Object.freeze({ value: undefined, timestamp: -Infinity })
-
 /** Emits a change, unless both the old and the new value are null. */
 export function emitChange(emit: (row: Row) => void, change: Row): void {
   if (change.value !== null || change.old !== null) emit(change)
@@ -32,9 +30,7 @@ export function emitComputed(emit: (row: Row) => void, computed: Computed): void
   const { value, error } = orNothing(compute)
   const old = new OldValue(() => orNothing(computeOld).value, oldTimestamp)
   const isLost = row.isLost || error !== undefined
-  // A deletion must not get the time of the older value that remains on the other side of a join.
-  const time = value === null ? Math.max(timestamp, row.timestamp) : timestamp
-  const source = { timestamp: time, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
+  const source = { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
   // If the old value has failed, it is unknown what the downstream steps have.
   const hadValue = (): boolean => {
     const before = orNothing(computeOld)
@@ -91,7 +87,7 @@ export function readStore<K, V>(store: string, expiry: Expiry | null = null): Ta
       const before = since === undefined ? undefined : context.changes.before(store, { key, since })
       const entry = (before as StoreEntry<V> | undefined) ?? values.entry(key)
       if (expiry === null || at === undefined || entry.value === undefined || !context.isPlausible(at)) return entry
-      return at < expiresAt(context, expiry, key, entry.timestamp) ? entry : NOTHING
+      return at < expiresAt(context, expiry, key, entry.timestamp) ? entry : { value: undefined, timestamp: -Infinity }
     }
   }
 }
@@ -119,9 +115,9 @@ export function readMapped<K, V, R>(
     const lookup = read(context)
     return (key, since, at) => {
       const { value, timestamp } = lookup(key, since, at)
-      if (value === undefined) return NOTHING
+      if (value === undefined) return { value: undefined, timestamp }
       const changed = orNothing(() => change(value, new Row(key, value, { timestamp, headers: NO_HEADERS }))).value
-      return changed === null ? NOTHING : { value: changed, timestamp }
+      return { value: changed ?? undefined, timestamp }
     }
   }
 }

@@ -36,6 +36,8 @@ export interface Watermark {
   readonly next: number
   /** How long the upstream steps delay their results. */
   readonly delayMs: number
+  /** The event time that it is about to reach, with its next record or by the clock. */
+  readonly upcoming?: number
 }
 
 /** The minimum over the active inputs. An idle input holds back the others only at its next result, which would otherwise be late. */
@@ -107,6 +109,7 @@ export class InputWatermark implements Watermark {
   time: number
   isIdle = false
   clock = -Infinity
+  upcoming = -Infinity
   readonly next = Infinity
   readonly delayMs = 0
   /** When it becomes idle, unless a record arrives. */
@@ -136,10 +139,15 @@ export class InputWatermark implements Watermark {
       this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
   }
 
-  update({ now, realTime }: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
+  idleClock({ now, realTime }: Clock): number {
+    return Math.min(realTime, now - this.lagMs) - this.idleMs
+  }
+
+  update(clock: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.backlogLagMs = null
-    this.isIdle = !hasUnread && now >= this.idleAt
-    this.clock = this.isIdle ? Math.min(realTime, now - this.lagMs) - this.idleMs : -Infinity
+    this.isIdle = !hasUnread && clock.now >= this.idleAt
+    this.upcoming = hasUnread ? -Infinity : this.idleClock(clock)
+    this.clock = this.isIdle ? this.upcoming : -Infinity
   }
 
   snapshot(): ChannelTimes {
@@ -168,6 +176,7 @@ export class RepartitionWatermark implements Watermark {
   time: number
   isIdle = false
   clock = -Infinity
+  upcoming = -Infinity
   next = Infinity
   readonly delayMs: number
   /** A task that was idle before the start may have records by now. It counts as active until this time, `idleMs` after the backlog was read. */
@@ -263,6 +272,15 @@ export class StepWatermark implements Watermark {
       input instanceof StepWatermark ? input.reached - input.timing.delayMs : input.time,
     )
     return Math.max(this.highestInput, Math.min(...times))
+  }
+
+  /** What all inputs are about to reach. */
+  get upcomingInput(): number {
+    return Math.min(...this.inputs.map(({ time, clock, upcoming = time }) => Math.max(time, clock, upcoming)))
+  }
+
+  get upcoming(): number {
+    return this.holds.size > 0 ? this.time : Math.min(this.upcomingInput - this.timing.delayMs, this.next - 1)
   }
 
   /** The watermark as the step's operator sees it: the minimum over the active inputs, less the grace period. It never moves back. */

@@ -47,6 +47,13 @@ export class Source {
     this.watermark.update(clock, this.partition)
   }
 
+  /** A partition that is missing from the next records has been read to its end, possibly since the last `advance`. */
+  noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
+    if (this.watermark instanceof InputWatermark && heads.length > 0)
+      if (heads.every(({ topic }) => topic !== this.node.topic))
+        this.watermark.upcoming = this.watermark.idleClock(clock)
+  }
+
   /** The time by which a record is interleaved with other topics. One without a plausible event time comes first, so that it blocks nothing. */
   eventTime(record: ConsumedRecord, now: number): number {
     let time = record.timestamp
@@ -112,6 +119,8 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && markerIn(head) !== null) return head
     const time = source.eventTime(head, now)
+    // The records of a repartition topic come from tasks at different event times.
+    if (source.node.role !== 'repartition') source.watermark.upcoming = time
     if (time < earliest) [first, earliest] = [head, time]
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head

@@ -45,6 +45,10 @@ export interface StepContext {
   /** Milliseconds since 1970. */
   wallClock(): number
   readonly changes: Changes
+  /** Before a key of this table changes: expires its overdue values in the tables that it is joined with. */
+  expireJoined(key: unknown, time: number): void
+  /** Registers this table for `expireJoined`. `time` is limited by its own inputs: if they lag, they may still renew the key. */
+  onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
   equalKey<K>(key: K): K
   /** A string that only equal keys share. */

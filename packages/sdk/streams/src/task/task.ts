@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Input, Receive, SinkNode, StepNode } from '../graph/node.ts'
-import { changelogOf, hasTtl, inputsOf, type Part } from '../graph/topology.ts'
+import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
+import { changelogOf, hasTtl } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import {
@@ -13,6 +13,7 @@ import {
   StepWatermark,
   type Watermark,
 } from './event-time.ts'
+import { forwarder, type Receivers } from './forwarder.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
@@ -55,6 +56,8 @@ export class Task {
   private readonly markers = new Map<string, string>()
   private readonly pending = new Pending()
   private readonly changes: Changes
+  /** By table with a TTL. */
+  private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
   private readonly keyId: StepContext['keyId']
   private clock: Clock
@@ -99,6 +102,7 @@ export class Task {
 
   /** Which record to process next, given the next one of each topic that has any. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
+    for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 
@@ -257,6 +261,8 @@ export class Task {
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
     const lates = Object.hasOwn(options.lates ?? {}, node.name) ? options.lates?.[node.name] : undefined
+    const joined = new Set(options.part.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
+    joined.delete(node.name)
     const context: StepContext = {
       partition: options.partition,
       pending: this.pendingWork(node.name),
@@ -275,6 +281,9 @@ export class Task {
       input: () => errors.input,
       resume: (row, input, receive) => errors.within(input, () => errors.guarded(node.name, receive)(row, 0)),
       changes: this.changes,
+      expireJoined: (key, time) => joined.forEach((table) => this.expirers.get(table)?.(key, time)),
+      onJoinedChange: (expire) =>
+        void this.expirers.set(node.name, (key, time) => expire(key, Math.min(time, watermark.upcomingInput))),
       equalKey: this.equalKey,
       keyId: this.keyId,
       count: (counter) => void (counters[counter] = (counters[counter] ?? 0) + 1),
@@ -300,7 +309,10 @@ export class Task {
     } catch (error) {
       this.errors.fail(source.node.name, null, error)
     }
+    const { upcoming } = source.watermark
+    source.watermark.upcoming = row?.timestamp ?? upcoming
     if (row !== null) this.forwarders.get(source)?.(row)
+    source.watermark.upcoming = upcoming
     return row === null || isIdle || source.watermark.time > time
   }
 
@@ -378,23 +390,4 @@ function stepWatermarks(
     steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
   }
   return steps
-}
-
-type Receivers = ReadonlyMap<string, Receive>
-
-/** The function that emits a row to all nodes downstream of an output. */
-function forwarder({ nodes }: Part, from: Input, receivers: Receivers): (row: Row) => void {
-  const targets = nodes.flatMap((target) =>
-    inputsOf(target).flatMap(({ node, output }, input) =>
-      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Receive, input }] : [],
-    ),
-  )
-  const [first] = targets
-  if (first === undefined) return () => {}
-  if (targets.length === 1) return (row) => first.receive(row, first.input)
-  const last = targets.length - 1
-  return (row) => {
-    // A function may mutate its value, which the other steps share.
-    for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
-  }
 }

@@ -15,6 +15,8 @@ type Sides = Readonly<Record<'left' | 'right', readonly Arrival[]>>
 interface Program {
   /** By topic: the range of minutes by which its records are delayed. Default: none. */
   readonly delays?: Readonly<Record<keyof Sides, readonly [number, number]>>
+  /** How old its backfill is, if not random. After a day, an input that has ended counts as lagging. */
+  readonly backfillHours?: number
   readonly build: (read: (...topics: string[]) => Ids, version: number) => { to(topic: string): unknown }
   readonly expected: (sides: Sides) => string[]
 }
@@ -30,17 +32,21 @@ function validPairs({ left, right }: Sides, ttl = Infinity): string[] {
   })
 }
 
-/** In a join, the table with the TTL is updated first: a change of the other side does not trigger an overdue expiry. */
 function expiringTable(random: Random, ttl: number): (ids: Ids) => Table<string, number> {
-  return random.pick<(ids: Ids) => Table<string, number>>([
+  const latest = random.pick<(ids: Ids) => Table<string, number>>([
     (ids) => ids.toTable('latest', { ttl }),
     (ids) => ids.aggregate('latest', { all: collect<number>() }, { ttl }).map(({ all }) => Math.max(...all)),
-    (ids) => ids.toTable('latest', { ttl }).join('both', ids.toTable('lasting'), {}, (id) => id),
+  ])
+  const longer = random.pick([{}, { ttl: 3 * ttl }])
+  const kind = random.pick(['inner', 'left', 'outer'] as const)
+  return random.pick<(ids: Ids) => Table<string, number>>([
+    latest,
+    (ids) => latest(ids).join('both', ids.toTable('lasting', longer), {}, (id) => id),
     (ids) =>
       ids
-        .toTable('latest', { ttl })
-        .map(Number)
-        .join('both', ids.toTable('lasting'), {}, (id) => id),
+        .toTable('lasting', longer)
+        .join('both', latest(ids), { kind }, (_, id) => id ?? -1)
+        .filter((id) => id >= 0),
   ])
 }
 
@@ -63,6 +69,20 @@ const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program
     return {
       build: (read) =>
         keyed(read('left')).asOf('joined', table(keyed(read('right'), 'right')), { kind: 'left', keep: '1d' }, pair),
+      expected: (sides) => validPairs(sides, ttl),
+    }
+  },
+  'join of tables with a TTL': (random, ttl) => {
+    const table = expiringTable(random, ttl)
+    return {
+      backfillHours: 1,
+      build: (read) =>
+        read('left')
+          .toTable('lefts')
+          .map((id, { timestamp }) => ({ id, timestamp }))
+          .join('joined', table(read('right')), { kind: 'left' }, (left, right) => ({ ...left, right }))
+          .changes()
+          .flatMap((one, { timestamp }) => (one?.timestamp === timestamp ? [pair(one.id, one.right)] : [])),
       expected: (sides) => validPairs(sides, ttl),
     }
   },
@@ -135,7 +155,7 @@ export function backlogFaults(seed: number): string[] {
   const runs = {
     live: [],
     outages: [...slow, ...someTimes().map((from) => outage(from, from + random.int(1, HOUR)))],
-    backfill: [...slow, outage(START, end + random.pick([1, 30]) * HOUR)],
+    backfill: [...slow, outage(START, end + (program.backfillHours ?? random.pick([1, 30])) * HOUR)],
   }
   const deployments = someTimes().map((at, index) => ({ at, topology: topology(program, index + 1) }))
   const { left = [], right = [] } = Object.groupBy(arrivals, ({ topic }) => topic)

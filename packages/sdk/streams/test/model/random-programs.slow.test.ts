@@ -31,7 +31,7 @@ it(`a final result is final and complete, whatever arrives or changes (MILLRACE_
 })
 
 it(`joins, TTLs and timers have the same results in a backlog as live (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of [1, 2, 3, 9, 11, 15, 194, ...SEEDS])
+  for (const seed of [1, 2, 3, 9, 11, 15, 51, 194, ...SEEDS])
     expect({ seed, faults: backlogFaults(seed) }).toMatchObject({ faults: [] })
 })
 

@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { avg, collect, count, streams, sum, testDriver } from '@millrace/streams'
 import { array, assert, constantFrom, integer, option, property, record } from 'fast-check'
 import { expect, it } from 'vitest'
-import { sorted } from './events.ts'
+import { sorted, START } from './events.ts'
 
 const changes = array(record({ key: constantFrom('a', 'b', 'c', 'd'), value: option(integer({ min: 0, max: 5 })) }), {
   maxLength: 40,
@@ -141,4 +141,23 @@ it('takes a value out of the group that it had by its time', () => {
     { key: '0', value: { n: 0 } },
     { key: '1', value: { n: 1 } },
   ])
+})
+
+it.each([2, null])('asOf sees an older change to %j of the right side of a foreign-key join', (price) => {
+  const app = streams('tables')
+  const prices = app.table('prices', { value: json<number>() })
+  const priced = app
+    .table('items', { value: json<string>() })
+    .join('priced', prices, { key: (id) => id }, (_, to) => to)
+  app
+    .stream('orders')
+    .asOf('valid', priced, { kind: 'left', keep: '1h' }, (_, found) => [found])
+    .toTable('out')
+  const driver = testDriver(app)
+  driver.topic('prices').send({ key: 'p', value: 1, timestamp: START })
+  driver.topic('items').send({ key: 'a', value: 'p', timestamp: START + 20 })
+  driver.topic('prices').send({ key: 'p', value: price, timestamp: START + 10 })
+  driver.topic('orders').send({ key: 'a', value: 'tea', timestamp: START + 30 })
+  driver.advance('1m')
+  expect(driver.store('out').get('a')).toEqual([price])
 })

@@ -128,3 +128,40 @@ it('asOf forgets a key that was deleted before keep was raised', () => {
   task.process(record('prices', 15, { key: 'b' }))
   expect(task.store('priced').get('a')).toBeUndefined()
 })
+
+it.each([
+  [
+    'expires a value before the other side changes',
+    60,
+    [
+      [null, 1],
+      [50, null],
+      [50, 1],
+    ],
+  ],
+  [
+    'keeps a value that its lagging input still renews',
+    5,
+    [
+      [null, 1],
+      [50, 1],
+      [50, 2],
+    ],
+  ],
+])('a join of tables %s', (_, next, expected) => {
+  const app = streams('app')
+  const visits = app.stream('visits', TIMED).aggregate('counts', { n: count() }, { ttl: '10m' })
+  const both = app
+    .table('users', { value: json() })
+    .join('both', visits, { kind: 'outer' }, (user, all) => [user, all?.n])
+  both
+    .changes()
+    .filter((pair) => pair !== null)
+    .to('out')
+  const { task, out } = start(app)
+  task.process(record('visits', 0))
+  const heads = [record('users', 50), record('visits', next, { written: 60 })]
+  expect(task.first(heads)).toBe(heads[0])
+  for (const head of heads) task.process(head)
+  expect(out).toEqual(expected)
+})
