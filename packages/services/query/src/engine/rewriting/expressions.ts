@@ -94,8 +94,9 @@ export class Expressions {
 
   private field(json: Term, arrow: string, step: Term): Term {
     const next = this.cursor.word()
+    const isPath = step.isConcatenation === true || (step.literal ?? step.sql).startsWith("'")
     // PostgreSQL calculates with the index here, and SQLite with the element.
-    if (/^[-+*/%]$/.test(next) && !step.sql.startsWith("'"))
+    if (/^[-+*/%]$/.test(next) && !isPath)
       throw new RefusedExpression(
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
       )

@@ -85,16 +85,21 @@ function comparedRows(a: readonly Term[], operator: Operator, b: readonly Term[]
   return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
 }
 
+/** For a field that is null, `->` gives the text `null`. */
+function withSqlNull({ sql, isJson }: Term): string {
+  return isJson === true ? `nullif(${sql}, 'null')` : sql
+}
+
 export function calculated(a: Term, operator: ArithmeticOperator, b: Term): string {
   // Integer division surprises with fields, because the double 5.0 of a record is the 5 of JSON. So it gets a note.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
-    return `${FUNCTIONS.divideFields}(${a.sql}, ${b.sql})`
-  return `${FUNCTIONS.calculate}(${a.sql}, '${operator}', ${b.sql})`
+    return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
+  return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
 }
 
 /** JSON can be joined with text. With anything else, its author may expect the merge of PostgreSQL's `jsonb`. */
 export function concatenated(a: Term, b: Term): string {
-  const hasText = [a, b].some((one) => one.isConcatenation === true || isPlainText(one))
+  const hasText = [a, b].some((one) => one.isConcatenation === true || one.isField === true || isPlainText(one))
   if ((a.isJson === true || b.isJson === true) && !hasText)
     throw new RefusedExpression(
       '|| does not join the JSON that -> gives. Use ->> to join text, or json_patch to merge objects.',
@@ -102,13 +107,13 @@ export function concatenated(a: Term, b: Term): string {
   return `((${asText(a)}) || (${asText(b)}))`
 }
 
-export function asNumber({ sql }: Term): string {
-  return `${FUNCTIONS.number}(${sql})`
+export function asNumber(term: Term): string {
+  return `${FUNCTIONS.number}(${withSqlNull(term)})`
 }
 
 /** SQLite would take any text, also "true", for false. A condition stays as it is, so that it can use an index. */
 export function asCondition(term: Term): string {
-  return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${term.sql})`
+  return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${withSqlNull(term)})`
 }
 
 /** `is`: the same as `=`, and true for two nulls. */
@@ -224,7 +229,7 @@ export function chosen({ name, values }: Call, result: (term: Term) => string): 
 function castOperand(term: Term, type: string): string {
   if (/text|char|clob/i.test(type)) return asText(term)
   if (/bool/i.test(type)) return asCondition(term)
-  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${term.sql})`
+  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${withSqlNull(term)})`
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
