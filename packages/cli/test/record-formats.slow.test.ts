@@ -78,6 +78,16 @@ describe('records with a schema', () => {
     expect(stderr).toMatch(/schema \d+ is a schema of .*, not of [^]*Use --value-format/)
   })
 
+  it('are read without the length before Avro bytes only with --bytes-with-length', async () => {
+    const topic = await newTopic()
+    await produce(topic, '{"base64":"BAcI"}\n', '--schema', file('bytes.avsc', '"bytes"'))
+    expect(await consume(topic, '--registry', cluster.registry)).toBe('{"base64":"BAcI"}\n')
+    const options = ['--bytes-with-length', '--registry', cluster.registry]
+    expect(await consume(topic, ...options)).toBe('{"base64":"Bwg="}\n')
+    const { stdout } = await run(['query', `select value from "${topic}"`, ...options, ...connectTo(cluster)])
+    expect(stdout).toContain('Bwg=')
+  })
+
   it('can have text or another schema as the key', async () => {
     const topic = await newTopic()
     const schemas = ['--schema', file('order.avsc', ORDER), '--key-schema', file('key.avsc', '"string"')]

@@ -29,6 +29,7 @@ export function addQuery(program: Command): void {
       new Option('--value-format <format>', 'format of all values (default: detected per record)').choices(DECODERS),
     )
     .addOption(new Option('--key-format <format>', 'like --value-format, for keys').choices(DECODERS))
+    .option('--bytes-with-length', 'read the Avro schema "bytes" as earlier releases wrote it')
     .addOption(registryOption())
     .addHelpText('after', HELP)
     .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))

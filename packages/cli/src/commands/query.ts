@@ -31,6 +31,7 @@ interface QueryOptions extends ClusterOptions, RegistryOptions {
   readonly csv?: boolean
   readonly keyFormat?: DecoderName
   readonly valueFormat?: DecoderName
+  readonly bytesWithLength?: boolean
 }
 
 /** Prints the rows of a statement, and on standard error how much was read for them. */
@@ -45,7 +46,12 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     maxMs: duration('--max-time', options.maxTime),
   }
   const registry = await openRegistry(options)
-  const decode = new RecordDecoder({ registry, key: options.keyFormat, value: options.valueFormat })
+  const decode = new RecordDecoder({
+    registry,
+    key: options.keyFormat,
+    value: options.valueFormat,
+    bytesWithLength: options.bytesWithLength,
+  })
   const ending = new AbortController()
   onEndSignal((signal) => {
     // An interrupt is the only way to end --follow; any other query is left without a result.

@@ -8,6 +8,7 @@ export interface DecodeOptions extends RegistryOptions {
   readonly decode?: boolean
   readonly keyFormat?: string
   readonly valueFormat?: string
+  readonly bytesWithLength?: boolean
 }
 
 /** Decodes the keys and values that have a schema; the others are null in `decoded`. Rejects only if the registry cannot be asked. */
@@ -20,12 +21,13 @@ export async function openDecode({
   decode = false,
   keyFormat,
   valueFormat,
+  bytesWithLength,
   ...options
 }: DecodeOptions): Promise<Decode> {
   const chosen = (option: string, format?: string): DecoderName | undefined =>
     format === undefined ? undefined : DECODERS[schemaTypeOf(option, format)]
   const formats = { key: chosen('--key-format', keyFormat), value: chosen('--value-format', valueFormat) }
-  const decoder = new RecordDecoder({ ...formats, registry: await openRegistry(options) })
+  const decoder = new RecordDecoder({ ...formats, bytesWithLength, registry: await openRegistry(options) })
   const parts = (['key', 'value'] as const).filter((part) => decode || formats[part] !== undefined)
   const printed = (record: ConsumedRecord, part: RecordPart): DecodedPart | null =>
     parts.includes(part) ? decoder.decodeWithSchema(record, part) : null

@@ -112,6 +112,11 @@ export const JSON_OPTIONS = objectOf<SchemaFormatOptions>('an options object, su
 
 export const JSON_TEXT_OPTIONS = objectOf<JsonTextOptions>(
   'an options object',
-  { ...FORMAT, type: optional(oneOf('AVRO', 'PROTOBUF', 'JSON')), message: optional(text) },
+  {
+    ...FORMAT,
+    type: optional(oneOf('AVRO', 'PROTOBUF', 'JSON')),
+    message: optional(text),
+    bytesWithLength: optional(flag),
+  },
   { instead },
 )

@@ -27,7 +27,7 @@ export function decodingWithoutLength<T>(decode: Decoder<T>, type: Type): Decode
     if (precision !== undefined && startsWithLength(value) && digitsOf(value) > precision)
       throw new SchemaError(
         `the decimal has more than the ${precision} digits of its schema, and seems to begin with its length`,
-        'If an earlier release wrote it, read it with `bytesWithLength: true`.',
+        'If an earlier release wrote it, read it with `bytesWithLength: true` or --bytes-with-length.',
       )
     return decode(Buffer.concat([bytes.subarray(0, PREFIX_BYTES), writeLong(value.length), value]))
   }

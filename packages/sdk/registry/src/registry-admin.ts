@@ -121,9 +121,15 @@ export class RegistryAdmin {
     language.encoder(schema, 0)
   }
 
-  /** The subjects and versions that have the schema with this id. */
-  versionsWithId(id: number): Promise<{ readonly subject: string; readonly version: number }[]> {
-    return this.http.request(`cannot list the versions with schema ${id}`, 'GET', `/schemas/ids/${id}/versions`)
+  /** The subjects and versions that have the schema with this id. If `subject` has it, in any context, the others may be omitted. */
+  async versionsWithId(
+    id: number,
+    subject?: string,
+  ): Promise<{ readonly subject: string; readonly version: number }[]> {
+    const query = subject === undefined ? '' : `?subject=${encodeURIComponent(subject)}`
+    const what = `cannot list the versions with schema ${id}`
+    const versions = await this.http.request<Omit<Pin, 'name'>[]>(what, 'GET', `/schemas/ids/${id}/versions${query}`)
+    return versions.length === 0 && subject !== undefined ? this.versionsWithId(id) : versions
   }
 
   /** Returns the id of the schema, even if it was already registered. */

@@ -28,7 +28,7 @@ export interface SchemaRegistryOptions extends RegistryConnection {
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 
-export interface JsonTextOptions extends SchemaFormatOptions {
+export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
   /** Default: that of each record or registered schema; for `schema` it is `AVRO`. */
   readonly type?: SchemaType
   /** The message of a Protobuf schema, as for `protobuf()`. */
@@ -93,11 +93,11 @@ export class SchemaRegistry {
   }
 
   private exactFormat<T>(
-    { type, message, ...format }: JsonTextOptions,
-    loader: () => Promise<(type: SchemaType, options: ProtobufOptions) => Promise<SchemaLanguage<T>>>,
+    { type, message, bytesWithLength = false, ...format }: JsonTextOptions,
+    loader: () => Promise<(type: SchemaType, options: AvroOptions & ProtobufOptions) => Promise<SchemaLanguage<T>>>,
   ): Format<T> {
     const load = async (type: SchemaType): Promise<SchemaLanguage<T>> =>
-      (await loader())(type, message === undefined ? {} : { message })
+      (await loader())(type, { bytesWithLength, ...(message !== undefined && { message }) })
     return new SchemaFormat(this.schemas, type ?? null, this.withStrategy(format), load)
   }
 

@@ -1,4 +1,4 @@
-import { SchemaError } from './errors.ts'
+import { RegistryError, SchemaError } from './errors.ts'
 import { Loaded } from './loaded.ts'
 import type { RegistryHttp } from './registry-http.ts'
 import type { SchemaKey } from './wire-format.ts'
@@ -56,17 +56,22 @@ export class Schemas {
     this.http = http
   }
 
-  /** Each context has its own ids: `subject` selects the context. A GUID can belong to any context. */
+  /** Each context has its own ids. If `subject` names no context, the registry looks for one in which the subject has this id. A GUID can belong to any context. */
   withId(id: SchemaKey, subject = ''): Promise<Schema> {
-    const context = typeof id === 'number' ? contextOf(subject) : ''
-    return this.byId.load(`${context}${id}`, async () => {
-      const query = context === '' ? '' : `?subject=${encodeURIComponent(subject)}`
-      const path =
-        typeof id === 'number'
-          ? `/schemas/ids/${id}${query}`
-          : `/schemas/guids/${encodeURIComponent(id)}?referenceFormat=qualified`
-      const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', path, undefined, 'schema')
-      return this.complete(stored, context)
+    const read = (path: string): Promise<Stored> =>
+      this.http.request<Stored>(`cannot read schema ${id}`, 'GET', `/schemas/${path}`, undefined, 'schema')
+    if (typeof id !== 'number' || subject === '') {
+      const path = typeof id === 'number' ? `ids/${id}` : `guids/${encodeURIComponent(id)}?referenceFormat=qualified`
+      return this.byId.load(`${id}`, async () => this.complete(await read(path), ''))
+    }
+    const context = contextOf(subject)
+    return this.byId.load(`${id} ${context || subject}`, async () => {
+      const stored = await read(`ids/${id}?subject=${encodeURIComponent(subject)}`).catch((error: unknown) => {
+        // Another registry may insist that the subject has the id, which a dead-letter topic's does not.
+        if (context === '' && error instanceof RegistryError && error.status === 404) return read(`ids/${id}`)
+        throw error
+      })
+      return this.complete(stored, context || ((stored as Partial<Stored>).subject ?? ''))
     })
   }
 

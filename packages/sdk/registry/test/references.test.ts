@@ -76,7 +76,7 @@ test('references that form a circle are an error', async () => {
   )
 })
 
-test('an id is kept for each context', async () => {
+test('an id is kept for each context, and for each subject that names none', async () => {
   let reads = 0
   await using server = await FakeRegistry.start({
     get '/schemas/ids/1'() {
@@ -88,7 +88,8 @@ test('an id is kept for each context', async () => {
     ['a', 1],
     [':.eu:a', 2],
     [':.eu:b', 2],
-    ['b', 1],
+    ['b', 3],
+    ['b', 3],
   ] as const)
     expect((await admin.schemaWithId(1, subject)).text).toBe(currency(`READ_${read}`))
 })

@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
-import { avroLanguage, compileAvro } from '../avro.ts'
+import { avroLanguage, type AvroOptions, compileAvro } from '../avro.ts'
 import { reason, SchemaError } from '../errors.ts'
 import { loadJsonSchema } from '../json-schema.ts'
 import { SchemaMismatch } from '../mismatch.ts'
@@ -19,7 +19,10 @@ interface ExactLanguage extends Pick<SchemaLanguage<string>, 'recordName' | 'enc
 }
 
 /** A language whose values are JSON texts. */
-export async function loadJsonText(type: SchemaType, options: ProtobufOptions): Promise<SchemaLanguage<string>> {
+export async function loadJsonText(
+  type: SchemaType,
+  options: AvroOptions & ProtobufOptions,
+): Promise<SchemaLanguage<string>> {
   const language = await loadExact(type, options)
   return {
     ...language,
@@ -31,7 +34,10 @@ export async function loadJsonText(type: SchemaType, options: ProtobufOptions): 
 }
 
 /** A language whose values are those of the JSON texts, with their types. */
-export async function loadValues(type: SchemaType, options: ProtobufOptions): Promise<SchemaLanguage<RecordValue>> {
+export async function loadValues(
+  type: SchemaType,
+  options: AvroOptions & ProtobufOptions,
+): Promise<SchemaLanguage<RecordValue>> {
   const language = await loadExact(type, options)
   return {
     ...language,
@@ -42,14 +48,14 @@ export async function loadValues(type: SchemaType, options: ProtobufOptions): Pr
   }
 }
 
-function loadExact(type: SchemaType, options: ProtobufOptions): Promise<ExactLanguage> {
-  return { AVRO: exactAvro, PROTOBUF: () => exactMessages(options), JSON: exactJson }[type]()
+function loadExact(type: SchemaType, options: AvroOptions & ProtobufOptions): Promise<ExactLanguage> {
+  return { AVRO: () => exactAvro(options), PROTOBUF: () => exactMessages(options), JSON: exactJson }[type]()
 }
 
-async function exactAvro(): Promise<ExactLanguage> {
+async function exactAvro({ bytesWithLength = false }: AvroOptions): Promise<ExactLanguage> {
   const { default: avsc } = await import('avsc')
   const types = exactAvroTypes(avsc)
-  const language = avroLanguage<RecordValue>(types, false)
+  const language = avroLanguage<RecordValue>(types, bytesWithLength)
   return {
     ...language,
     encoder: (schema, id) => {

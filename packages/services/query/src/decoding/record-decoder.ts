@@ -45,6 +45,8 @@ export interface DecoderOptions {
   readonly key?: DecoderName | undefined
   /** Forces this decoder for all values. Default: detected from the bytes of each. */
   readonly value?: DecoderName | undefined
+  /** Avro keys and values of the schema `bytes` begin with their length, as earlier releases wrote them. */
+  readonly bytesWithLength?: boolean | undefined
   /** If the registry denies a schema: `throw` (default) stops the work, and `report` gives each such record the error, for lists that show every record. */
   readonly onForbidden?: 'throw' | 'report'
 }
@@ -70,10 +72,10 @@ export class RecordDecoder {
   /** Null where a decoder without schemas was chosen. */
   private readonly schemas: Readonly<Record<RecordPart, SchemaDecoder | null>>
 
-  constructor({ registry = null, key, value, onForbidden = 'throw' }: DecoderOptions = {}) {
+  constructor({ registry = null, key, value, bytesWithLength = false, onForbidden = 'throw' }: DecoderOptions = {}) {
     const schemas = (part: RecordPart, chosen: DecoderName | undefined): SchemaDecoder | null => {
       const type = chosen === undefined ? null : TYPES[chosen]
-      return type === undefined ? null : new SchemaDecoder({ registry, part, type, onForbidden })
+      return type === undefined ? null : new SchemaDecoder({ registry, part, type, bytesWithLength, onForbidden })
     }
     this.chosen = { key: key ?? null, value: value ?? null }
     this.schemas = { key: schemas('key', key), value: schemas('value', value) }

@@ -30,11 +30,18 @@ const ASK_AGAIN_MS = 60_000
 /** The sizes of a 64-bit integer and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
 
+/** A schema, and a record that names it. */
+interface SchemaUse {
+  readonly schema: SchemaKey
+  readonly record: ConsumedRecord
+}
+
 interface SchemaDecoderOptions {
   readonly registry: SchemaRegistry | null
   readonly part: FormatContext['part']
   /** The schema type that all must have. Null: any. */
   readonly type: SchemaType | null
+  readonly bytesWithLength: boolean
   readonly onForbidden: 'throw' | 'report'
 }
 
@@ -42,27 +49,29 @@ interface SchemaDecoderOptions {
 export class SchemaDecoder {
   private readonly options: SchemaDecoderOptions
   private readonly format: Format<RecordValue> | null
-  private readonly answers = new Map<SchemaKey, Answer>()
+  /** By `cacheKey`. */
+  private readonly answers = new Map<string, Answer>()
   /** When the registry was last asked for each schema that is missing. */
-  private readonly missing = new Map<SchemaKey, number>()
+  private readonly missing = new Map<string, number>()
   /** Why the last request to the registry failed. */
   private failure: string | null = null
 
   constructor(options: SchemaDecoderOptions) {
-    const { registry, type } = options
+    const { registry, type, bytesWithLength } = options
     this.options = options
-    this.format = registry?.values(type === null ? {} : { type }) ?? null
+    this.format =
+      registry?.values({ subjectNameStrategy: topicSubject, bytesWithLength, ...(type !== null && { type }) }) ?? null
   }
 
   /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable, or denies a schema. */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
     if (registry === null) return undefined
-    const open = new Map<SchemaKey, ConsumedRecord>()
+    const open = new Map<string, SchemaUse>()
     for (const record of records) {
       const bytes = record[part]
       const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      if (key !== null && this.mustAsk(key)) open.set(key, record)
+      if (key !== null && this.mustAsk(cacheKey(key, record))) open.set(cacheKey(key, record), { schema: key, record })
     }
     if (open.size > 0) return this.load(registry, open).then(() => this.rejectDenied(records))
     return this.rejectDenied(records)
@@ -75,26 +84,27 @@ export class SchemaDecoder {
     for (const record of records) {
       const bytes = record[part]
       const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      const answer = key === null ? undefined : this.answers.get(key)
+      const answer = key === null ? undefined : this.answers.get(cacheKey(key, record))
       const denial = answer !== undefined && 'missing' in answer ? answer.denial : undefined
       if (denial !== undefined && this.decode(record) !== null) return Promise.reject(denial)
     }
     return undefined
   }
 
-  private mustAsk(key: SchemaKey): boolean {
+  private mustAsk(key: string): boolean {
     const askedMs = this.missing.get(key)
     if (askedMs !== undefined) return performance.now() - askedMs >= ASK_AGAIN_MS
     return !this.answers.has(key) && this.missing.size < MAX_MISSING
   }
 
-  private async load(registry: SchemaRegistry, open: ReadonlyMap<SchemaKey, ConsumedRecord>): Promise<void> {
-    for (const [key, record] of open) {
+  private async load(registry: SchemaRegistry, open: ReadonlyMap<string, SchemaUse>): Promise<void> {
+    for (const [key, { schema, record }] of open) {
       if (!this.mustAsk(key)) continue
       try {
         await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
-        const { type } = await registry.admin.schemaWithId(key)
-        this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, key) })
+        const subject = topicSubject(this.contextOf(record))
+        const { type } = await registry.admin.schemaWithId(schema, subject)
+        this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, schema, subject) })
         this.missing.delete(key)
       } catch (error) {
         const { message } = error as Error
@@ -117,13 +127,13 @@ export class SchemaDecoder {
   }
 
   /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that denies access changes nothing. */
-  private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
+  private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey, subject: string): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
-    const versions = await admin.versionsWithId(key).catch((error: unknown) => {
+    const versions = await admin.versionsWithId(key, subject).catch((error: unknown) => {
       if (isRetriable(error) && !isForbidden(error)) throw error
       return []
     })
-    return versions.length > 0 && versions.every(({ subject }) => subject.endsWith('-value'))
+    return versions.length > 0 && versions.every((one) => one.subject.endsWith('-value'))
   }
 
   /** Null for a key or value that was written without a schema, if it needs none. */
@@ -134,7 +144,7 @@ export class SchemaDecoder {
     const context = this.contextOf(record)
     const key = schemaKeyOf(bytes, context)
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
-    const answer = this.answers.get(key) ?? this.notAsked(key)
+    const answer = this.answers.get(cacheKey(key, record)) ?? this.notAsked(key)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
     // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
@@ -169,6 +179,16 @@ export class SchemaDecoder {
   private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
     return { topic, part: this.options.part, headers }
   }
+}
+
+/** The registry finds the context of a schema id by this subject. */
+function topicSubject({ topic, part }: FormatContext): string {
+  return `${topic}-${part}`
+}
+
+/** Topics can be in different contexts, where the same id means different schemas. */
+function cacheKey(schema: SchemaKey, { topic }: ConsumedRecord): string {
+  return `${schema} ${topic}`
 }
 
 function isForbidden(error: unknown): error is RegistryError {

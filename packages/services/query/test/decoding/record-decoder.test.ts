@@ -155,3 +155,32 @@ it('asks again for a schema that was missing, after a while and also after an ou
   }
   expect(errors).toEqual(['no schema', 'no schema', 'no schema', 'no schema', null])
 })
+
+it('reads each topic with the schemas and references of the context that has its subject', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, registry: true })
+  const registry = schemaRegistry({ url: cluster.registry })
+  const register = (subject: string, field: string, symbols: readonly string[]) =>
+    registry.admin.register(subject, {
+      schema: { type: 'record', name: 'Row', fields: [field, 'b', 'c'].map((name) => ({ name, type: 'Currency' })) },
+      references: [{ name: 'Currency', schema: { type: 'enum', name: 'Currency', symbols } }],
+    })
+  await register('refunds-value', 'refunded', ['USD', 'EUR'])
+  await register(':.eu:orders-value', 'paid', ['EUR', 'USD'])
+  await register(':.eu:orders-key', 'paid', ['EUR', 'USD'])
+  const bytes = Buffer.of(0, 0, 0, 0, 2, 0, 0, 0)
+  const records = ['refunds', 'orders', 'copy'].map((topic) => ({ ...record(bytes, bytes), topic }))
+  const all = await new RecordDecoder({ registry }).decodeAll(records)
+  const [refund, order] = ['{"refunded":"USD","b":"USD","c":"USD"}', '{"paid":"EUR","b":"EUR","c":"EUR"}']
+  expect(all.map(({ decoded }) => decoded.value?.text)).toEqual([refund, order, refund])
+  expect(all.map(({ decoded }) => decoded.key?.text)).toEqual([bytes.toString('hex'), order, bytes.toString('hex')])
+})
+
+it('reads the Avro decimals of an earlier release with bytesWithLength', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, registry: true })
+  const registry = schemaRegistry({ url: cluster.registry })
+  const schema = { type: 'bytes', logicalType: 'decimal', precision: 4, scale: 2 }
+  const id = await registry.admin.register('t-value', { schema })
+  const decoder = new RecordDecoder({ registry, bytesWithLength: true })
+  const [old] = await decoder.decodeAll([record(Buffer.of(0, 0, 0, 0, id, 4, 0x04, 0xe2))])
+  expect(old?.decoded.value).toMatchObject({ text: '"12.50"', error: null })
+})

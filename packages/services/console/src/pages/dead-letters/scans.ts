@@ -10,6 +10,7 @@ const MAX_OFFSETS = 100_000
 const MAX_ROWS = 100
 /** Rows stay in memory, so a larger record has no preview. */
 const MAX_ROW_BYTES = 8_192
+const MAX_TOPIC_LENGTH = 249
 const FRESH_MS = 10_000
 /** After a slow scan, the next one waits this many times as long, so that an open tab costs the cluster little. */
 const PAUSE = 10
@@ -132,15 +133,17 @@ async function sampleOf(
   }
   const rows = newestOf(kept)
   const decoded = await decoder.decodeAll(rows)
-  return { perMinute, rows: rows.map((row, at) => ({ ...row, ...(decoded[at] as DecodedRecord) })) }
+  return { perMinute, rows: rows.map((row, at) => ({ ...row, ...(decoded[at] as DecodedRecord), topic })) }
 }
 
 function newestOf(rows: readonly KeptRow[]): KeptRow[] {
   return rows.toSorted((a, b) => b.timestamp - a.timestamp || b.offset - a.offset).slice(0, MAX_ROWS)
 }
 
-function rowOf({ topic, partition, offset, timestamp, key, value, state }: DeadLetter): KeptRow {
-  const record = { topic, partition, offset, timestamp, key, value, headers: [] }
+/** Until it is decoded, a row has the topic of its origin, whose subjects have its schemas. */
+function rowOf({ topic, origin, partition, offset, timestamp, key, value, state }: DeadLetter): KeptRow {
+  const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic
+  const record = { topic: owner, partition, offset, timestamp, key, value, headers: [] }
   const bytes = bytesOf(record)
   if (bytes <= MAX_ROW_BYTES) return { ...copyOf(record), state, omittedBytes: null }
   return { ...record, key: null, value: null, state, omittedBytes: bytes }

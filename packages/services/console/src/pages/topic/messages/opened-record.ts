@@ -42,7 +42,7 @@ async function placeOf(request: PageRequest, usual: string, part: DecodedPart | 
   const schemas = userRegistry(request)
   if (schemas === null || id === null) return null
   // The record can be shown without the name.
-  const all = await Promise.all([schemas.admin.versionsWithId(id), subjectFilter(request)]).then(
+  const all = await Promise.all([schemas.admin.versionsWithId(id, usual), subjectFilter(request)]).then(
     ([versions, sees]) => versions.filter(({ subject }) => sees(subject)),
     () => [],
   )
