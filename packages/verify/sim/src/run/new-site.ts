@@ -2,7 +2,7 @@ import { Draw, type World } from '@millrace/base'
 import { createFaultBudget, createNetwork, type Life, type SimBucket } from '@millrace/sim-world'
 import type { Bench } from '../workload/types.ts'
 import { hostOf } from './act.ts'
-import { CALM_DISK } from './calm.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import { Cluster } from './cluster.ts'
 import type { CourseParts } from './course.ts'
 import { describeEnd, forbiddenEnd } from './ends.ts'
@@ -53,6 +53,12 @@ export class NewSite implements NodeWatcher {
       this.parts.story.tell('nemesis', `${fault} of new node ${id}`)
       cluster[fault](id, draw.between(S / 10, 3 * S))
     }
+  }
+
+  /** Ends the random faults of the network and the bucket. */
+  heal(): void {
+    this.bench.network.faults = CALM_NETWORK
+    this.bucket.heal()
   }
 
   destroy(): void {

@@ -121,7 +121,7 @@ export class RestoresRun implements Course {
     const { operator } = clients
     await judge.waitUntil('liveness', () => (site.isReady ? null : 'the new nodes do not start'))
     for (let left = interruptions; left > 0; left--) judge.after(draw.between(3 * S, 9 * S), () => site.interrupt())
-    judge.after(12 * S, () => bucket.heal())
+    judge.after(12 * S, () => site.heal())
     await this.complete('restore-ends', clients, () => operator.restore(isExact ? backup.takenAt : null))
     const steps = await this.check(clients, backup.before)
     // One step may have been committed without being acknowledged yet.

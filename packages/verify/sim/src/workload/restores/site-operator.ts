@@ -82,6 +82,11 @@ export class SiteOperator {
       const partitions = TOPICS.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
       const [open] = await this.client.admin.transactions.openIn(partitions)
       if (open !== undefined) throw new Error(`a transaction is open: ${JSON.stringify(open)}`)
+      // A leader counts a transaction as ended before its marker is replicated.
+      const ends = await this.client.admin.partitionOffsets(partitions, 'latest')
+      const stable = await this.client.admin.partitionOffsets(partitions, 'last-stable')
+      if (stable.includes(null) || stable.join() !== ends.join())
+        throw new Error(`the last stable offsets are ${stable.join()}, not ${ends.join()}`)
       const rows: Row[] = []
       const assign = TOPICS.map((topic) => ({ topic, from: 'earliest' as const }))
       const consumer = this.client.consumer({ assign, until: 'end', committedOnly: true, key: text, value: text })
