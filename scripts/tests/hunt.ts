@@ -110,11 +110,13 @@ if (values.list) {
   for (const { name, outcome, seconds, reason } of results)
     say(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
   const count = (outcome: Result['outcome']): number => results.filter((one) => one.outcome === outcome).length
-  const hasRun = count('skipped') < results.length
+  const hasPassed = count('passed') > 0
   if (failed !== undefined) say(`Failed: ${failed.name}. The output above shows how to reproduce it.`)
-  else if (hasRun)
+  else if (hasPassed)
     say(`Found no bug: ${count('passed')} passed, ${count('stopped')} stopped early, ${count('skipped')} skipped.`)
+  else if (count('stopped') > 0)
+    say('No search finished, so there is no result. Allow more --minutes, or choose fewer parts.')
   else say('No search could run.')
   if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`)
-  process.exitCode = failed !== undefined || !hasRun ? 1 : interrupted.signal.aborted ? 130 : 0
+  process.exitCode = failed !== undefined || !hasPassed ? 1 : interrupted.signal.aborted ? 130 : 0
 }
