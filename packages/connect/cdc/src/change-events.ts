@@ -112,9 +112,11 @@ export class ChangeEvents {
 
   /** The records of the rows that an incremental snapshot has read, emitted when their window closes. */
   *windowRecords(
-    { events, rows, isRemoval = false }: ClosedWindow,
+    { path, events, rows, errors = [], isRemoval = false }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
+    // Before the rows, so that no offset passes a row that fails the task.
+    for (const error of errors) this.failed(error, { sourcePartition, sourceOffset: { table: path.join('.') } })
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
       const position = { sourcePartition, sourceOffset, previousOffset: sourceOffset }

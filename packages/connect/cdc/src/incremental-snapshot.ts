@@ -14,6 +14,8 @@ export interface Chunk {
   /** The columns that identify a row in change events. */
   readonly identity: readonly string[]
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
+  /** One for each row that failed to convert. They take effect when the window closes, so a discarded chunk counts nothing, and a signal can still stop the snapshot. */
+  readonly errors?: readonly unknown[]
   /** The last key that was read, if `rows` can omit rows that failed to convert. */
   readonly lastKey?: RowKey
   /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
@@ -38,7 +40,7 @@ export interface ChunkRequest {
 }
 
 /** The rows of a closed window, without those that changed while it was open. */
-export interface ClosedWindow extends Pick<Chunk, 'path' | 'events'> {
+export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
   /** The rows are keys that the table does not contain. */
   readonly isRemoval?: boolean
   /** `progress` belongs in the row's offset. */
@@ -307,10 +309,11 @@ export class IncrementalSnapshot {
       this.window = null
       this.state = { ...before, after: last }
     }
-    const { path, events } = chunk
+    const { path, events, errors = [] } = chunk
     const fields = fieldsOf(before)
     const progressAt = (key: RowKey): SourceMap => ({ ...fields, [AFTER]: JSON.stringify(key) })
-    return { path, events, rows: Array.from(rows.values(), ({ key, row }) => ({ row, progress: progressAt(key) })) }
+    const left = Array.from(rows.values(), ({ key, row }) => ({ row, progress: progressAt(key) }))
+    return { path, events, errors, rows: left }
   }
 }
 

@@ -1,5 +1,6 @@
 export { ChangeEvents, eventProblems, hasEventKey } from './change-events.ts'
 export type { EventOptions } from './change-events.ts'
+export { type ChunkPage, ChunkRows } from './chunk-rows.ts'
 export { chunkColumns, readNextChunk, TableLocked } from './chunks.ts'
 export type { ChunkSource } from './chunks.ts'
 export { EVENT_KEYS, ignored, initialStatements } from './config.ts'

@@ -67,6 +67,15 @@ function isObject(value: unknown): value is Document {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !isRawNumber(value)
 }
 
+/** Such a record is always skipped: it has no data to lose. */
+export class KeylessTombstoneError extends InvalidRecordError {
+  constructor() {
+    super(
+      'The tombstone deletes no document, because it has no key or the sink ignores keys. To drop all tombstones, set behavior.on.null.values=ignore.',
+    )
+  }
+}
+
 interface ChangesParts {
   readonly targets: Targets
   readonly indices: Indices
@@ -100,7 +109,8 @@ export class Changes {
     const isKeyed = this.isKeyed(target, record.topic)
     const parts = { target, records: [record] }
     if (isTombstone(record)) {
-      if (!this.deletes(record) || !isKeyed || record.key.value === null) return null
+      if (!this.deletes(record)) return null
+      if (!isKeyed || record.key.value === null) throw new KeylessTombstoneError()
       await this.indices.prepare(target, null)
       const id = idOf(record.key.value)
       return { ...parts, id, action: 'delete', document: {}, kept: [], version: await this.versionOf(target, record) }

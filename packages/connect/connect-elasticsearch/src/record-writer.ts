@@ -1,6 +1,6 @@
 import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
-import { type Change, Changes, combined, isOlder, placeOf } from './changes.ts'
+import { type Change, Changes, combined, isOlder, KeylessTombstoneError, placeOf } from './changes.ts'
 import type { Config } from './config.ts'
 import { InvalidRecordError } from './document.ts'
 import { Indices } from './indices.ts'
@@ -126,7 +126,8 @@ export class RecordWriter {
       return await this.changes.of(record)
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
-      await this.context.reject(record, error, this.context.config['drop.invalid.message'] ? 'warn' : null)
+      const isSkipped = error instanceof KeylessTombstoneError || this.context.config['drop.invalid.message']
+      await this.context.reject(record, error, isSkipped ? 'warn' : null)
       return null
     }
   }

@@ -166,3 +166,18 @@ it('keeps values that an event does not have, in whatever form it says so', asyn
   const document: unknown = JSON.parse(cluster.written[0]?.text.split('\n')[1] ?? '')
   expect(document).toEqual({ price: 2.56, list: [1, 2], place: { note: String(marker) } })
 })
+
+it.each([
+  ['false', null],
+  ['true', 'a'],
+])('counts a tombstone that identifies no document: key.ignore=%s, key %s', async (ignore, key) => {
+  await using cluster = await FakeCluster.start()
+  await using sink = await run({
+    'connection.url': cluster.url,
+    'key.ignore': ignore,
+    'behavior.on.null.values': 'delete',
+  })
+  await sink.put([{ topic: 't', key: { schema: null, value: key }, value: { schema: null, value: null } }])
+  expect(sink.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('deletes no document')])
+  expect(cluster.written).toEqual([])
+})

@@ -74,6 +74,16 @@ describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
     expect(defaults).toEqual([undefined, undefined, 'C:\\'])
   })
 
+  it('has the TIMESTAMP default that a session in another time zone has set', async () => {
+    const { row, defaults } = await firstChange(
+      "SET time_zone = '+05:30'",
+      "CREATE TABLE t (id int PRIMARY KEY, a timestamp NULL DEFAULT '2020-01-01')",
+      'INSERT INTO t (id) VALUES (1)',
+    )
+    expect(row).toEqual({ id: 1, a: '2019-12-31T18:30:00Z' })
+    expect(defaults).toEqual([undefined, '2019-12-31T18:30:00Z'])
+  })
+
   it("follows a table that an unqualified RENAME moves into the session's database", async () => {
     const { row } = await firstChange(
       'CREATE DATABASE staging',

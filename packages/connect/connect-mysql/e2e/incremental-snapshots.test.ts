@@ -79,6 +79,25 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.stop()
   })
 
+  it.runIf(flavour === 'mariadb')('fails at a row that cannot be converted, or skips and counts it', async () => {
+    await database.empty('bad')
+    // MariaDB gives the existing row an empty value, which is no point.
+    await database.run(
+      `CREATE TABLE bad.${SIGNALS}`,
+      'CREATE TABLE bad.t (id int PRIMARY KEY) SELECT 2 AS id',
+      'ALTER TABLE bad.t ADD p point NOT NULL',
+      'INSERT INTO bad.t VALUES (1, point(1, 1)), (3, point(3, 3))',
+    )
+    const first = await start('bad')
+    await order('bad', ['bad.t'])
+    await expect(take(first, 1)).rejects.toThrow('outside buffer bounds')
+    await first.commit()
+    await expect(first.stop()).rejects.toThrow('outside buffer bounds')
+    await using run = await start('bad', first.offsets, { 'errors.tolerance': 'all' })
+    expect(idsOf(await take(run, 2))).toEqual([1, 3])
+    expect(run.rejected).toHaveLength(1)
+  })
+
   it('has a row whose change between the watermarks gives no record', async () => {
     await database.empty('quiet')
     await database.run(

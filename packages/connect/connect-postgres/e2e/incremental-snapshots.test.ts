@@ -363,3 +363,20 @@ it.skipIf(!HAS_SERVERS)('errors.tolerance skips and counts only the rows that ca
   expect((await take(run, 2)).map((record) => changeOf(record)[1]?.['id'])).toEqual([1, 21])
   expect(run.rejected).toHaveLength(19)
 })
+
+it.skipIf(!HAS_SERVERS)('a row that cannot be converted fails the task, which resumes once it is fixed', async () => {
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, amount numeric(10, 2));
+     INSERT INTO items VALUES (1, 1), (2, 'NaN'), (3, 3)`,
+  )
+  const first = await database.read(SETTINGS)
+  await reading(first)
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.items'] })
+  await expect(take(first, 1)).rejects.toThrow('NaN does not fit')
+  await first.commit()
+  await expect(first.stop()).rejects.toThrow('NaN does not fit')
+  await database.sql.query('UPDATE items SET amount = 2 WHERE id = 2')
+  await using run = await database.read(SETTINGS, { offsets: first.offsets })
+  expect(idsOf(await take(run, 4))).toEqual([2, 1, 2, 3])
+})

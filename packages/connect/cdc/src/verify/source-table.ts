@@ -141,9 +141,12 @@ class VerifiedTable implements OpenSourceTable {
     return record
   }
 
-  private chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
+  private async chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
     const table = { name: this.name, filter: null, surrogateKey: null, signal: null }
-    return whenUnlocked(this.database, (chunks) => chunks.readChunk({ table, ...range }))
+    const chunk = await whenUnlocked(this.database, (chunks) => chunks.readChunk({ table, ...range }))
+    // An omitted row would look deleted.
+    if (chunk?.errors?.length) throw chunk.errors[0]
+    return chunk
   }
 
   private async send(type: string, data: string): Promise<string> {

@@ -4,6 +4,7 @@ import {
   type Chunk,
   chunkColumns,
   type ChunkRequest,
+  ChunkRows,
   type ChunkSource,
   type DescribedTable,
   overriddenRows,
@@ -89,9 +90,8 @@ export class MySqlChunks implements ChunkSource {
     const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null
     const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
-    const { rows, isTruncated } = await this.rowsOf(table, query.rows(until, size), order.length)
-    const isLast = !isTruncated && rows.length < size
-    return rows.length === 0 ? null : { path, events, identity, rows, until, order: ordered, isLast }
+    const page = (await this.rowsOf(table, query.rows(until, size), order.length)).page(size)
+    return page && { ...page, path, events, identity, until, order: ordered }
   }
 
   private async opened(name: string): Promise<CapturedTable> {
@@ -112,23 +112,14 @@ export class MySqlChunks implements ChunkSource {
     return key
   }
 
-  /** Reads as many rows as fit the task's memory limit, but at least one. */
-  private async rowsOf(
-    table: CapturedTable,
-    statement: string,
-    keys: number,
-  ): Promise<{ readonly rows: Chunk['rows']; readonly isTruncated: boolean }> {
-    const rows: Chunk['rows'][number][] = []
-    let room = this.parts.context.bufferBytes / 8
-    let isTruncated = false
+  private async rowsOf(table: CapturedTable, statement: string, keys: number): Promise<ChunkRows> {
+    const rows = new ChunkRows(this.parts.context.bufferBytes)
+    const parse = (cell: Cell, at: number): unknown => (cell === null ? null : table.values[at]?.parse(cell))
     for await (const cells of this.parts.database.stream(statement)) {
-      isTruncated ||= room < 0
-      if (isTruncated) continue
-      const raw = cells.slice(keys).map((cell, at) => (cell === null ? null : table.values[at]?.parse(cell)))
-      rows.push({ key: textOf(cells.slice(0, keys)), row: rowOf(table, raw) })
-      for (const cell of cells) room -= cell?.length ?? 0
+      const bytes = cells.reduce((sum, cell) => sum + (cell?.length ?? 0), 0)
+      rows.add(textOf(cells.slice(0, keys)), bytes, () => rowOf(table, cells.slice(keys).map(parse)))
     }
-    return { rows, isTruncated }
+    return rows
   }
 }
 

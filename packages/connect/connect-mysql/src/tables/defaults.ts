@@ -35,6 +35,16 @@ export function normalizeDefault({ name, sizes, labels }: SqlType, text: string)
   }
 }
 
+const QUARTER_HOUR_MS = 900_000
+const MAX_ZONE_OFFSET_MS = 14 * 3_600_000
+
+/** Whether two defaults of a `TIMESTAMP` column differ by the offset of a time zone. */
+export function differByTimeZone(one: string | null, other: string | null): boolean {
+  const parse = (text: string | null): number => Date.parse(`${normalizeDateTime(text ?? '', 6)?.split('.')[0]} UTC`)
+  const offset = Math.abs(parse(one) - parse(other))
+  return offset > 0 && offset <= MAX_ZONE_OFFSET_MS && offset % QUARTER_HOUR_MS === 0
+}
+
 function isInteger(name: string): boolean {
   return /^(?:tiny|small|medium|big)?int$/.test(name)
 }

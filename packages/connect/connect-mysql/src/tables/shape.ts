@@ -1,5 +1,6 @@
 import type { Charsets } from '../binlog/charsets.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
+import { differByTimeZone } from './defaults.ts'
 import { parseType, storageOf, storedAs, typeText } from './sql-type.ts'
 
 /** A column of one version of a table. */
@@ -97,7 +98,7 @@ export function resolveShape(
     const mapped = map.columns[at]
     // MariaDB keeps JSON as text.
     const isJsonText = mapped?.type === TYPE.blob && parseType(written.type).name === 'json'
-    const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : written
+    const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : withUtcDefault(written, current)
     const inCatalog = current?.columns.find(({ name }) => name === column.name)?.charset
     // MariaDB collations such as `uca1400_ai_ci` do not begin with a character set.
     const named = [column.charset, inCatalog, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
@@ -112,6 +113,13 @@ export function resolveShape(
   })
   const isKeyValid = columns.every(({ name, isOptional }) => !isOptional || !shape.key.includes(name))
   return { ...shape, columns, key: isKeyValid ? shape.key : [] }
+}
+
+/** A statement has a `TIMESTAMP` default in its session's time zone, which the binlog may only call `SYSTEM`. The catalog has it in UTC, unless it has changed since. */
+function withUtcDefault(column: ColumnShape, current: TableShape | null): ColumnShape {
+  if (parseType(column.type).name !== 'timestamp') return column
+  const stored = current?.columns.find(({ name }) => name === column.name)?.default ?? null
+  return differByTimeZone(column.default, stored) ? { ...column, default: stored } : column
 }
 
 /** The server chooses the size of `TEXT(n)` and `BLOB(n)`, widens text for a new character set, and makes text in the character set `binary` a binary type. */

@@ -2,7 +2,9 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   type Chunk,
   chunkColumns,
+  type ChunkPage,
   type ChunkRequest,
+  ChunkRows,
   type ChunkSource,
   type DescribedTable,
   type IncrementalSnapshot,
@@ -167,45 +169,27 @@ export class PostgresChunks implements ChunkSource {
     return { published, shape }
   }
 
-  /** Reads as many rows as fit the task's memory limit, but at least one. Null if there are none. */
   private async rowsOf(
     sql: Client,
     statement: string,
     { open, keys, size }: { readonly open: OpenTable; readonly keys: number; readonly size: number },
-  ): Promise<Pick<Chunk, 'rows' | 'lastKey' | 'isLast'> | null> {
-    const rows: { key: RowKey; row: Chunk['rows'][number]['row'] }[] = []
+  ): Promise<ChunkPage | null> {
+    const rows = new ChunkRows(this.parts.context.bufferBytes)
     const values = new RowReader(open.table, open.events, '')
     const keyReader = textReader(keys)
     const copy = new CopyReader(statement, batchBytes(this.parts.context))
     sql.query(copy)
-    let room = this.parts.context.bufferBytes / 8
-    let isCut = false
-    const errors: unknown[] = []
-    const readKeys: RowKey[] = []
     for (let chunks = await copy.next(WAIT_MS); chunks !== null; chunks = await copy.next(WAIT_MS))
       for (const { bytes, start, ends } of chunks) {
         let from = start
         for (const end of ends) {
-          isCut ||= room < 0
-          if (!isCut) {
-            const key = Object.values(keyReader.copied(bytes, from, end)) as string[]
-            readKeys.push(key)
-            try {
-              rows.push({ key, row: values.copied(bytes, afterTabs(bytes, from, keys), end) })
-            } catch (error) {
-              errors.push(error)
-            }
-          }
-          room -= end - from
+          const key = Object.values(keyReader.copied(bytes, from, end)) as string[]
+          const valuesAt = afterTabs(bytes, from, keys)
+          rows.add(key, end - from, () => values.copied(bytes, valuesAt, end))
           from = end
         }
       }
-    // Only now, because an unfinished COPY would block the connection.
-    const sourcePartition = { server: this.parts.context.config['topic.prefix'] }
-    for (const error of errors)
-      this.parts.events.failed(error, { sourcePartition, sourceOffset: { table: open.table.path.join('.') } })
-    const lastKey = readKeys.at(-1)
-    return lastKey === undefined ? null : { rows, lastKey, isLast: !isCut && readKeys.length < size }
+    return rows.page(size)
   }
 }
 

@@ -80,7 +80,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       if (isTombstone(record)) return null
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
-      if (event['op'] === 'd') return null
+      if (event['op'] === 'd' || event['op'] === 't') return null
       if (event['op'] === 'u') return updated(config)
       const rowSchema = schema.fields?.find(({ name }) => name === 'after')?.schema
       const row: Data = { schema: rowSchema ?? null, value: event['after'] }
@@ -97,7 +97,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
         key: partOf(row, config['table.field.event.key'] ?? ''),
         value: valueOf(config, row, { added: at('envelope'), route }),
         headers: [...record.headers, { key: 'id', ...partOf(row, config['table.field.event.id'] ?? '') }, ...headers],
-        timestamp: timestamp === null ? Number(event['ts_ms']) : timeOf(partOf(row, timestamp)),
+        timestamp: (timestamp === null ? null : timeOf(partOf(row, timestamp))) ?? Number(event['ts_ms']),
       }
     }
   },
@@ -111,16 +111,17 @@ const UNITS: Readonly<Record<string, number>> = {
   'io.debezium.time.NanoTimestamp': 1e-6,
 }
 
-function timeOf({ schema, value }: Data): number {
+function timeOf({ schema, value }: Data): number | null {
+  if (value === null) return null
   const unit = UNITS[schema?.name ?? '']
   if (unit !== undefined) return Math.floor(Number(value) * unit)
   if (schema?.name === 'io.debezium.time.ZonedTimestamp') return Date.parse(String(value))
   throw new DataError(`Unsupported field type ${schema?.type} (without logical schema name) for event timestamp`)
 }
 
-function partitionOf({ schema, value }: Data, name: string): number {
+function partitionOf({ schema, value }: Data, name: string): number | undefined {
   if (schema?.type !== 'int32') throw new DataError(`Field '${name}' is not of type INT32`)
-  return Number(value)
+  return value === null ? undefined : Number(value)
 }
 
 type Config = ConfigOf<typeof EVENT_ROUTER>
