@@ -33,6 +33,7 @@ export {
   writeMessageIndexes,
   writePrefix,
   PREFIX_BYTES,
+  SCHEMA_HEADERS,
 } from './wire-format.ts'
 export type { SchemaKey } from './wire-format.ts'
 export { Decimal } from './values/decimal.ts'

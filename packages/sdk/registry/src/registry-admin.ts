@@ -126,10 +126,16 @@ export class RegistryAdmin {
     id: number,
     subject?: string,
   ): Promise<{ readonly subject: string; readonly version: number }[]> {
-    const query = subject === undefined ? '' : `?subject=${encodeURIComponent(subject)}`
-    const what = `cannot list the versions with schema ${id}`
-    const versions = await this.http.request<Omit<Pin, 'name'>[]>(what, 'GET', `/schemas/ids/${id}/versions${query}`)
-    return versions.length === 0 && subject !== undefined ? this.versionsWithId(id) : versions
+    const list = (query = ''): Promise<Omit<Pin, 'name'>[]> =>
+      this.http.request(`cannot list the versions with schema ${id}`, 'GET', `/schemas/ids/${id}/versions${query}`)
+    if (subject === undefined) return list()
+    const query = `?subject=${encodeURIComponent(subject)}`
+    // A soft-deleted version still selects the context.
+    const own = await list(`${query}&deleted=true`).catch((error: unknown) => {
+      if (error instanceof RegistryError && error.status === 404) return []
+      throw error
+    })
+    return own.length > 0 ? list(query) : list()
   }
 
   /** Returns the id of the schema, even if it was already registered. */

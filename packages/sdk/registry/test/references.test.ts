@@ -1,7 +1,7 @@
 import type { FormatContext } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { schemaRegistry } from '../src/index.ts'
-import { FakeRegistry } from './fake-registry.ts'
+import { FakeRegistry, Refusal } from './fake-registry.ts'
 import { decode, encode } from './round-trip.ts'
 
 const currency = (...symbols: string[]): string => JSON.stringify({ type: 'enum', name: 'Currency', symbols })
@@ -156,4 +156,15 @@ test('the names of JSON references are relative paths', async () => {
   })
   expect(await decode(format, await encode(format, { a: { a: 'EUR' }, b: 1 }))).toStrictEqual({ a: { a: 'EUR' }, b: 1 })
   await expect(encode(format, { a: { a: 1 } })).rejects.toThrow('a.a must be string')
+})
+
+test('an id is found in a registry that refuses a subject without it', async () => {
+  await using server = await FakeRegistry.start()
+  const { admin } = schemaRegistry({ url: server.url })
+  const id = await admin.register('orders-value', { schema: currency('EUR') })
+  const refusal = new Refusal(404, 40403, 'Schema not found')
+  server.failures.push(refusal)
+  expect((await admin.schemaWithId(id, 'copy-value')).text).toBe(currency('EUR'))
+  server.failures.push(refusal)
+  expect(await admin.versionsWithId(id, 'copy-value')).toEqual([{ subject: 'orders-value', version: 1 }])
 })

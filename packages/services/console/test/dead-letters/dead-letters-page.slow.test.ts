@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster, type TestRecord } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Console } from '../../src/index.ts'
@@ -13,8 +14,8 @@ let site: Console
 let tab: Tab
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1 })
-  site = await consoleOf(cluster, { kind: 'open', mayChange: true })
+  cluster = await createTestCluster({ nodes: 1, registry: true })
+  site = await consoleOf(cluster, { kind: 'open', mayChange: true }, schemaRegistry({ url: cluster.registry }))
   tab = new Tab(site)
 })
 afterAll(async () => {
@@ -196,4 +197,16 @@ test('the page reads only the end of a large topic, says so, and is also JSON', 
     unread: 5,
     records: { length: 100, 0: { offset: 1_004 } },
   })
+})
+
+test('a preview uses the schema that a header names, however large the other headers are', async () => {
+  const { admin } = schemaRegistry({ url: cluster.registry })
+  const id = await admin.register('parcels-value', {
+    schema: { type: 'enum', name: 'State', symbols: ['PACKED', 'SHIPPED'] },
+  })
+  const header = Buffer.of(0, 0, 0, 0, id)
+  const headers = { __key_schema_id: header, __value_schema_id: header, trace: 'f'.repeat(10_000) }
+  const letter = deadLetter({ key: Buffer.of(0), value: Buffer.of(2), headers }, { origin: 'parcels', message: 'late' })
+  const { text } = await tab.open(await prepare('parcels', [letter]))
+  expect(text).toMatch(/PACKED.*SHIPPED/)
 })

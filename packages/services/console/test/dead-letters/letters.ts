@@ -9,7 +9,7 @@ interface Failure {
 
 /** A dead letter as a group consumer writes it. */
 export function deadLetter(
-  record: Omit<TestRecord, 'headers'> & { headers?: Record<string, string> },
+  record: Omit<TestRecord, 'headers'> & { headers?: Record<string, string | Uint8Array> },
   failure: Failure,
 ): TestRecord {
   const { origin = 'orders', group = 'billing', error = 'TypeError', message } = failure

@@ -1,4 +1,5 @@
 import { createClient } from '@millrace/client'
+import type { SchemaRegistry } from '@millrace/registry'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import { expect, vi } from 'vitest'
@@ -15,9 +16,9 @@ export interface Shown {
 }
 
 /** A console whose snapshot is empty, so that everything on its pages comes from the cluster. */
-export function consoleOf({ connection }: TestCluster, entrance: Entrance): Promise<Console> {
+export function consoleOf({ connection }: TestCluster, entrance: Entrance, schemas?: SchemaRegistry): Promise<Console> {
   return startConsole({
-    cluster: { client: createClient(connection), nodes: null, entrance },
+    cluster: { client: createClient(connection), nodes: null, entrance, ...(schemas !== undefined && { schemas }) },
     watch: { ...view(snapshot()), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
     host: '127.0.0.1',

@@ -173,6 +173,10 @@ it('reads each topic with the schemas and references of the context that has its
   const [refund, order] = ['{"refunded":"USD","b":"USD","c":"USD"}', '{"paid":"EUR","b":"EUR","c":"EUR"}']
   expect(all.map(({ decoded }) => decoded.value?.text)).toEqual([refund, order, refund])
   expect(all.map(({ decoded }) => decoded.key?.text)).toEqual([bytes.toString('hex'), order, bytes.toString('hex')])
+
+  for (const subject of [':.eu:orders-value', ':.eu:orders-key']) await registry.admin.deleteSubject(subject)
+  const uncached = schemaRegistry({ url: cluster.registry })
+  expect(await new RecordDecoder({ registry: uncached }).decodeAll(records)).toEqual(all)
 })
 
 it('reads the Avro decimals of an earlier release with bytesWithLength', async () => {

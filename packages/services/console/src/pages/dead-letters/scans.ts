@@ -1,5 +1,6 @@
 import type { Client, DeadLetter, DeadLetterList, DeadLetterOptions, DeadLetterState } from '@millrace/client'
 import { bytesOf, copyOf, type DecodedRecord, RecordDecoder } from '@millrace/query'
+import { SCHEMA_HEADERS } from '@millrace/registry'
 import { type Job, VisitorJobs } from '../jobs/visitor-jobs.ts'
 import { type PageRequest, Refusal } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'
@@ -141,10 +142,11 @@ function newestOf(rows: readonly KeptRow[]): KeptRow[] {
 }
 
 /** Until it is decoded, a row has the topic of its origin, whose subjects have its schemas. */
-function rowOf({ topic, origin, partition, offset, timestamp, key, value, state }: DeadLetter): KeptRow {
+function rowOf({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic
-  const record = { topic: owner, partition, offset, timestamp, key, value, headers: [] }
+  const schemaHeaders = headers.filter((one) => one.key === SCHEMA_HEADERS.key || one.key === SCHEMA_HEADERS.value)
+  const record = { topic: owner, partition, offset, timestamp, key, value, headers: schemaHeaders }
   const bytes = bytesOf(record)
   if (bytes <= MAX_ROW_BYTES) return { ...copyOf(record), state, omittedBytes: null }
-  return { ...record, key: null, value: null, state, omittedBytes: bytes }
+  return { ...record, key: null, value: null, headers: [], state, omittedBytes: bytes }
 }
