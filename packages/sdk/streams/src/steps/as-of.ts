@@ -41,9 +41,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const addVersion = ({ key, value, timestamp: time }: Row): void => {
       const { value: before, timestamp } = versions.entry(key)
       const items = before?.items ?? []
-      const at = items.findLastIndex((item) => item.time <= time) + 1
-      const isSame = items[at - 1]?.time === time
-      const next = items.toSpliced(isSame ? at - 1 : at, isSame ? 1 : 0, { time, value, mark: 0 })
+      const at = items.findLastIndex((item) => item.time < time) + 1
+      const next = items.toSpliced(at, items[at]?.time === time ? 1 : 0, { time, value, mark: 0 })
       const horizon = context.safeWatermark() - keepMs
       const first = next.findLastIndex((item) => item.time <= horizon)
       versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
@@ -51,9 +50,10 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
-      const version = versions.get(row.key)?.items.findLast((item) => item.time <= row.timestamp)
-      // The table may not have emitted the expiry of its current value yet.
-      const isCurrent = lookup !== undefined && lookup(row.key).timestamp === version?.time
+      const items = versions.get(row.key)?.items ?? []
+      const version = items.findLast((item) => item.time <= row.timestamp)
+      // The table may not have emitted the expiry of its current value yet. A join that has lost one side can have the timestamp of an earlier version.
+      const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
       const found = (isCurrent ? lookup(row.key, undefined, row.timestamp) : version)?.value ?? null
       if (found !== null || kind === 'left') emit(new Row(row.key, merge(row.value, found), row))
       else context.count('withoutPartner')

@@ -165,3 +165,17 @@ it.each([
   for (const head of heads) task.process(head)
   expect(out).toEqual(expected)
 })
+
+it.each(['inner', 'left'] as const)('asOf finds an earlier version of a table join (%s) after a restart', (kind) => {
+  const app = streams('app')
+  const discounts = app.stream('discounts', TIMED).toTable('current', { ttl: '10m' })
+  const offers = app.table('prices', { value: json() }).join('offers', discounts, { kind }, (...pair) => pair)
+  const orders = app.stream('orders', TIMED)
+  orders.asOf('priced', offers, { keep: '1h' }, (_order, offer) => offer).to('out')
+  const before = start(app)
+  for (const one of [record('discounts', 0), record('prices', 5), record('discounts', 20, { key: 'b' })])
+    before.task.process(one)
+  const after = start(app, {}, before.task.commit().changes)
+  for (const { task } of [before, after]) task.process(record('orders', 7, { written: 21 }))
+  expect([before.out, after.out]).toEqual([[[5, 0]], [[5, 0]]])
+})
