@@ -176,8 +176,10 @@ export class LogWriter implements DelayedLog {
     const { active, services } = log
     const file = services.files.now(active)
     const size = file.sizeNow?.() ?? file.size
-    if (size < active.size - active.delayedBytes)
-      services.world.timers.after(0, () => log.damaged(new Unreadable(active.logPath, size, null)))
+    const written = active.size - active.delayedBytes
+    if (size < written) services.world.timers.after(0, () => log.damaged(new Unreadable(active.logPath, size, null)))
+    // A failed append that could not be undone leaves a part of its bytes. Its handle refuses further writes, but a new handle does not.
+    if (file.size > written) file.truncateNow(written)
     return file
   }
 

@@ -59,6 +59,14 @@ describe('appends in fsync mode', () => {
     expect(offsetsOf(readAll(opened.world, opened.log))).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
   })
 
+  it('replace what a failed write has left at the end of the segment', () => {
+    const opened = fresh()
+    append(opened.log, 2)
+    opened.world.disk.openNow(FILE, 'append').appendNow([new Uint8Array(133)])
+    opened.world.run(1_100_000)
+    expect(written(opened)).toBe(opened.log.sizeBytes)
+  })
+
   it('are written after a second at the latest', () => {
     const opened = fresh()
     append(opened.log)
