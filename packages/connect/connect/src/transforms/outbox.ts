@@ -115,7 +115,7 @@ function timeOf({ schema, value }: Data): number | null {
   if (value === null) return null
   const unit = UNITS[schema?.name ?? '']
   if (unit !== undefined) return Math.floor(Number(value) * unit)
-  if (schema?.name === 'io.debezium.time.ZonedTimestamp') return Date.parse(String(value))
+  if (schema?.name === 'io.debezium.time.ZonedTimestamp') return Date.parse(value as string)
   throw new DataError(`Unsupported field type ${schema?.type} (without logical schema name) for event timestamp`)
 }
 

@@ -23,9 +23,9 @@ export interface ClientQuotas {
 }
 
 /** New quotas of an entity; null removes one. A byte rate may be a size, such as `10MB`. */
-export interface QuotaChange {
+export interface QuotaChange<Value extends number | string = number> {
   readonly entity: QuotaEntity
-  readonly quotas: Readonly<Record<string, number | string | null>>
+  readonly quotas: Readonly<Record<string, Value | null>>
 }
 
 /** Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless `strict` is set. */
@@ -74,7 +74,7 @@ export class QuotaAdmin {
   }
 
   /** Sets and removes quotas; others are kept. Rejects with `BatchError` if any entity fails. */
-  async alter(changes: readonly QuotaChange[], options: ChangeOptions = {}): Promise<void> {
+  async alter(changes: readonly QuotaChange<number | string>[], options: ChangeOptions = {}): Promise<void> {
     check('admin.quotas.alter', QUOTAS.alter, { changes, options })
     const outcomes = await this.calls.run(options, (call) =>
       call.each('client quotas', changes, async (open) => {
@@ -138,7 +138,7 @@ const size: argument.Kind = {
   expected: 'a size',
   fits: (value) => typeof value === 'string' && /b$/i.test(value) && sizeIn(value, { isRate: true }) >= 0,
 }
-const change = objectOf<QuotaChange>('an object with entity and quotas', {
+const change = objectOf<QuotaChange<number | string>>('an object with entity and quotas', {
   entity: objectOf<QuotaEntity>('an object such as { user }', {
     user: entityPart,
     clientId: entityPart,

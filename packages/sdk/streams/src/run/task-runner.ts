@@ -186,7 +186,11 @@ export class TaskRunner {
     const { client, topology, settings } = this.parts
     if (settings.guarantee !== 'exactlyOnce') return
     const outputs = new ExactlyOnce(client, topology.name, task)
-    await outputs.begin().finally(() => outputs.close())
+    try {
+      await outputs.begin()
+    } finally {
+      await outputs.close()
+    }
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {

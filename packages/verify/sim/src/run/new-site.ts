@@ -1,5 +1,5 @@
 import { Draw, type World } from '@millrace/base'
-import { createFaultBudget, createNetwork, type Life, type SimBucket } from '@millrace/sim-world'
+import { createFaultBudget, createNetwork, type Life, type Network, type SimBucket } from '@millrace/sim-world'
 import type { Bench } from '../workload/types.ts'
 import { hostOf } from './act.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
@@ -18,6 +18,7 @@ export class NewSite implements NodeWatcher {
   readonly bench: Bench
   private readonly parts: CourseParts
   private readonly bucket: SimBucket
+  private readonly network: Network
   private readonly cluster: Cluster
   private readonly draw: Draw
 
@@ -35,6 +36,7 @@ export class NewSite implements NodeWatcher {
     })
     this.parts = parts
     this.bucket = bucket
+    this.network = network
     this.bench = { schedule, network, random }
     this.draw = new Draw(random.fork('faults'))
     this.cluster = new Cluster(nodes, { schedule, network, faultBudget })
@@ -57,7 +59,7 @@ export class NewSite implements NodeWatcher {
 
   /** Ends the random faults of the network and the bucket. */
   heal(): void {
-    this.bench.network.faults = CALM_NETWORK
+    this.network.faults = CALM_NETWORK
     this.bucket.heal()
   }
 

@@ -285,7 +285,10 @@ describe('a seek past the first batch of a transaction', () => {
     const consumer = client.consumer(MEMBER)
     const seen: unknown[] = []
     await consumer.runInTransactions(client.producer(PRODUCER), async ([first], transaction, { signal }) => {
-      if (seen.push(first?.value) > 1) return void consumer.close()
+      if (seen.push(first?.value) > 1) {
+        void consumer.close()
+        return
+      }
       // No other batch joins this transaction.
       nowMs += 100
       await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 2 })
