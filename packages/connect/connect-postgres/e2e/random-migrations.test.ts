@@ -93,7 +93,8 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     const story: string[] = []
     onTestFailed(() => console.error(story.join('\n')))
     let run = await read(settings)
-    await using _ = { [Symbol.asyncDispose]: () => run.stop() }
+    // A task's failure that is thrown again here would be hidden in a SuppressedError.
+    await using _ = { [Symbol.asyncDispose]: () => run.stop().catch(() => undefined) }
     await commitUntil(run, () => run.offsets.length > 0)
     for (let step = 1; step <= ROUNDS * STEPS; step++) {
       const isRestart = draw(0, 3) === 0
@@ -109,5 +110,6 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
       while (!isDeepStrictEqual(topics, wanted) && !late.aborted) await replay(run, topics)
       expect(topics).toEqual(wanted)
     }
+    await run.stop()
   },
 )

@@ -4,7 +4,7 @@ import { VERSION } from './changes/source-info.ts'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { positionOf } from './replication/position.ts'
 import { closed, connect } from './server/connection.ts'
-import { identityRules } from './tables/replica-identity.ts'
+import { identityRules } from './tables/identity-autoset.ts'
 import { PostgresTask } from './task.ts'
 import { PostgresVerifier } from './verify/verifier.ts'
 

@@ -24,7 +24,7 @@ import { readableTable } from './tables/catalog.ts'
 import { missingTables, namesIn, tableFilter } from './tables/table-filter.ts'
 import { tableIds, wasMovedTo } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
-import { setIdentities } from './tables/replica-identity.ts'
+import { setIdentities } from './tables/identity-autoset.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
 
 /** How long `poll` waits for changes, so that heartbeats and the offsets of idle tables go out. */

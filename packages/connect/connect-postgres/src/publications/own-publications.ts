@@ -6,6 +6,7 @@ import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { leavesOf, rowsOf } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
+import { runTableDdl } from '../tables/table-ddl.ts'
 import {
   changeUnread,
   commentOf,
@@ -123,7 +124,8 @@ export class OwnPublications {
   /** Puts tables in the right publication. Returns false if one of them is locked. */
   async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
     const isPlaced = await unlessLocked(sql, async () => {
-      for (const statement of [IDLE_TIMEOUT, ...placing(tables)]) await sql.query(quick(statement))
+      await sql.query(quick(IDLE_TIMEOUT))
+      await moveTables(sql, tables)
       return true
     })
     return isPlaced ?? false
@@ -131,7 +133,7 @@ export class OwnPublications {
 
   /** Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller has locked it. */
   async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
-    for (const statement of placing(misplaced)) await sql.query(quick(statement))
+    await moveTables(sql, misplaced)
     await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, id])])
   }
 
@@ -180,11 +182,12 @@ export function withAdvice(error: unknown): unknown {
   return new Error(`The tables cannot be published: ${error.message}. ${advice}`, { cause: error })
 }
 
-function placing(tables: readonly Placement[]): readonly string[] {
+async function moveTables(sql: Client, tables: readonly Placement[]): Promise<void> {
   const moved = tables.filter(({ present, wanted }) => present !== wanted)
   const changes = (what: 'ADD' | 'DROP', of: 'present' | 'wanted'): readonly string[] =>
     [...Map.groupBy(moved, (one) => one[of])].flatMap(([name, own]) =>
       name === null ? [] : [`ALTER PUBLICATION ${escapeIdentifier(name)} ${what} TABLE ${own.map(rowsOf).join(', ')}`],
     )
-  return [...changes('DROP', 'present'), ...changes('ADD', 'wanted')]
+  for (const statement of [...changes('DROP', 'present'), ...changes('ADD', 'wanted')])
+    await runTableDdl(sql, moved, quick(statement))
 }

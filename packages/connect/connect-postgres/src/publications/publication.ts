@@ -3,6 +3,8 @@ import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { IDLE_TIMEOUT } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
+import { nameOf } from '../tables/published-tables.ts'
+import { runTableDdl, type TableRef } from '../tables/table-ddl.ts'
 import { missingTables, namesIn } from '../tables/table-filter.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
@@ -62,10 +64,10 @@ async function ensurePublication(
     return false
   }
   const content =
-    mode === 'all_tables' ? ' FOR ALL TABLES' : mode === 'filtered' ? ` FOR TABLE ${tables.join(', ')}` : ''
+    mode === 'all_tables' ? ' FOR ALL TABLES' : mode === 'filtered' ? ` FOR TABLE ${tables.map(nameOf).join(', ')}` : ''
   const root = config['publish.via.partition.root'] ? ' WITH (publish_via_partition_root = true)' : ''
   await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
-  await sql.query(`CREATE PUBLICATION ${escapeIdentifier(name)}${content}${root}`)
+  await runTableDdl(sql, tables, `CREATE PUBLICATION ${escapeIdentifier(name)}${content}${root}`)
   await noteCreation(sql, name, 'Made by the connector')
   await sql.query('COMMIT')
   return true
@@ -82,27 +84,29 @@ async function tablesWithoutIdentity(sql: Client, publication: string): Promise<
   return rows.map(({ name }) => name)
 }
 
-async function setTables(sql: Client, name: string, tables: readonly string[]): Promise<void> {
-  const { rows } = await sql.query<{ path: string }>(
-    `SELECT format('%I.%I', nspname, relname) AS path FROM pg_publication_rel
-     JOIN pg_publication p ON p.oid = prpubid JOIN pg_class c ON c.oid = prrelid JOIN pg_namespace n ON n.oid = relnamespace
-     WHERE pubname = $1`,
+async function setTables(sql: Client, name: string, tables: readonly TableRef[]): Promise<void> {
+  const { rows } = await sql.query<{ id: number }>(
+    'SELECT prrelid AS id FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1',
     [name],
   )
-  const present = new Set(rows.map(({ path }) => path))
-  const missing = tables.filter((table) => !present.has(table))
-  if (missing.length > 0) await sql.query(`ALTER PUBLICATION ${escapeIdentifier(name)} ADD TABLE ${missing.join(', ')}`)
+  const present = new Set(rows.map(({ id }) => id))
+  const missing = tables.filter(({ id }) => !present.has(id))
+  if (missing.length === 0) return
+  const names = missing.map(nameOf).join(', ')
+  await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
+  await runTableDdl(sql, missing, `ALTER PUBLICATION ${escapeIdentifier(name)} ADD TABLE ${names}`)
+  await sql.query('COMMIT')
 }
 
 async function includedTables(
   sql: Client,
   includes: (path: readonly [string, string]) => boolean,
-): Promise<readonly string[]> {
-  const { rows } = await sql.query<{ schema: string; name: string; path: string }>(
-    `SELECT nspname AS schema, relname AS name, format('%I.%I', nspname, relname) AS path
-     FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+): Promise<readonly TableRef[]> {
+  const { rows } = await sql.query<TableRef>(
+    `SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path
+     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
      WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}
-     ORDER BY 1, 2`,
+     ORDER BY nspname, relname`,
   )
-  return rows.filter(({ schema, name }) => includes([schema, name])).map(({ path }) => path)
+  return rows.filter(({ path }) => includes(path))
 }

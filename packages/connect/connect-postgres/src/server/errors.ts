@@ -31,6 +31,11 @@ function isOfNetwork(error: Error & { readonly code?: string }): boolean {
   return /^E(AI_)?[A-Z]+$/.test(error.code ?? '') || /^Connection terminated|not queryable|timeout/.test(error.message)
 }
 
+/** Undefined table, and undefined schema. */
+export function isMissing(error: unknown): boolean {
+  return error instanceof DatabaseError && (error.code === '42P01' || error.code === '3F000')
+}
+
 /** Waits for a response from the server. Rejects with {@link LostConnection} if the connection was lost. */
 export async function awaitResponse<Result>(response: Promise<Result>): Promise<Result> {
   try {

@@ -6,7 +6,9 @@ import type { Placement } from '../publications/own-publications.ts'
 import { offsetOf } from '../replication/position.ts'
 import { closed } from '../server/connection.ts'
 import { batchBytes } from '../server/copy-reader.ts'
+import { isMissing } from '../server/errors.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
+import { StaleTableName } from '../tables/table-ddl.ts'
 import { hasTruncations } from '../tables/table-filter.ts'
 import { partitionsOf } from '../tables/current-tables.ts'
 import { type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
@@ -52,8 +54,6 @@ const MAX_PAUSE_MS = 30_000
 const WAIT_MS = 1_000
 /** Privilege and name errors, an exceeded limit such as that on slots, and operations that a standby does not support. */
 const REJECTED = /^(42|3F|53[34]|25006|55000)/
-/** Undefined table, and undefined schema. */
-const GONE = /^(42P01|3F000)/
 
 /**
  * Snapshots the tables that were created, gained a key or replaced another since the connector started. Their rows are emitted at their exact WAL position:
@@ -202,8 +202,8 @@ export class LaterTables {
       if (lockMs(attempts) === MAX_LOCK_MS)
         log.warn({ table, attempts }, 'a new table is not read yet, because it has open write transactions')
     } catch (error) {
+      if (isMissing(error) || error instanceof StaleTableName) return
       if (!(error instanceof DatabaseError) || !REJECTED.test(error.code ?? '')) throw error
-      if (GONE.test(error.code ?? '')) return
       const reason = error.message
       this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REJECTED_MS, reason })
       if (before?.reason !== reason)

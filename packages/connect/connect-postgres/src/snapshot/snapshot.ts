@@ -11,7 +11,7 @@ import {
   type TableEvents,
 } from '@millrace/cdc'
 import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
-import { type Client, DatabaseError, escapeIdentifier } from 'pg'
+import { type Client, escapeIdentifier } from 'pg'
 import { type Moment, momentOf, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import type { Publications } from '../publications/own-publications.ts'
@@ -19,7 +19,7 @@ import { offsetOf, type Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { closed, connect, type Owner } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
-import { LostConnection } from '../server/errors.ts'
+import { isMissing, LostConnection } from '../server/errors.ts'
 import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
 import {
@@ -283,11 +283,6 @@ async function currentReader(owner: Owner, table: PublishedTable): Promise<Clien
     if (isLocked(error) || isMissing(error)) return null
     throw error
   }
-}
-
-/** Undefined table, and undefined schema. */
-function isMissing(error: unknown): boolean {
-  return error instanceof DatabaseError && (error.code === '42P01' || error.code === '3F000')
 }
 
 /** The files of a table and its partitions, as the connection sees them. A table that is rewritten gets new ones. */

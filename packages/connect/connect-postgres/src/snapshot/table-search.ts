@@ -9,6 +9,7 @@ import { unlessLocked } from '../server/locks.ts'
 import { capturedOf, hasTruncations } from '../tables/table-filter.ts'
 import { filledPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
 import { rowsOf } from '../tables/published-tables.ts'
+import { runTableDdl } from '../tables/table-ddl.ts'
 import type { TableWarnings } from '../tables/table-warnings.ts'
 import { keyOf, type PartitionRules, type TopicTables } from '../tables/topic-tables.ts'
 import type { TableRequest } from './table-snapshot.ts'
@@ -111,7 +112,7 @@ export class TableSearch {
   private async add(table: CurrentTable): Promise<void> {
     const { context, sql } = this.parts
     const publication = escapeIdentifier(context.config['publication.name'])
-    await sql.query(quick(`ALTER PUBLICATION ${publication} ADD TABLE ${rowsOf(table)}`))
+    await runTableDdl(sql, [table], quick(`ALTER PUBLICATION ${publication} ADD TABLE ${rowsOf(table)}`))
   }
 }
 

@@ -1,0 +1,44 @@
+import { type Client, DatabaseError, type QueryConfig } from 'pg'
+import { quick } from '../server/connection.ts'
+import { isMissing, LostConnection } from '../server/errors.ts'
+import { nameOf, type PublishedTable } from './published-tables.ts'
+
+/** A table and the name that it had when the catalog was read. */
+export type TableRef = Pick<PublishedTable, 'id' | 'path'>
+
+/** A table has lost its name since the catalog was read. The next attempt reads the catalog again. */
+export class StaleTableName extends LostConnection {
+  constructor(detail: string, options?: ErrorOptions) {
+    super(`A table was renamed or dropped while the connector was preparing it: ${detail}.`, options)
+  }
+}
+
+/**
+ * Runs DDL that names `tables`, in the caller's transaction, which must not commit if this rejects. DDL accepts no OIDs, and no lock keeps a schema from
+ * being renamed, so the names are checked afterwards. Rejects with {@link StaleTableName} if one of them meant another table, or none.
+ */
+export async function runTableDdl(
+  sql: Client,
+  tables: readonly TableRef[],
+  statement: string | QueryConfig,
+): Promise<void> {
+  await sql.query(quick('SAVEPOINT table_ddl'))
+  try {
+    await sql.query(statement)
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error
+    // The table may have its name back already.
+    if (isMissing(error)) throw new StaleTableName(error.message, { cause: error })
+    await sql.query(quick('ROLLBACK TO SAVEPOINT table_ddl'))
+    await checkNames(sql, tables)
+    throw error
+  }
+  await checkNames(sql, tables)
+}
+
+async function checkNames(sql: Client, tables: readonly TableRef[]): Promise<void> {
+  const text =
+    'SELECT name FROM unnest($1::text[], $2::oid[]) AS t (name, id) WHERE to_regclass(name)::oid IS DISTINCT FROM id LIMIT 1'
+  const { rows } = await sql.query<{ name: string }>(quick(text, [tables.map(nameOf), tables.map(({ id }) => id)]))
+  if (rows[0] !== undefined) throw new StaleTableName(`${rows[0].name} no longer names it`)
+}
